@@ -32,6 +32,11 @@ export function acceptsAppRequest({ knowsApp }: NonNullable<KidSettings['places'
   return knowsApp === true
 }
 
+/** The same for the status `listens`. A parent that knows it always sends `mustListen`. */
+export function acceptsListensStatus({ mustListen }: KidSettings): boolean {
+  return mustListen !== undefined
+}
+
 /** If not, a signal to the kid's process group would also reach the parent and the other kids. */
 export function hasOwnProcessGroup({ sharesGroup }: KidSettings): boolean {
   return !sharesGroup

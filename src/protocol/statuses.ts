@@ -49,6 +49,7 @@ export type Status =
   | { type: 'adopted'; count: number }
   | { type: 'sessions'; isInUse: boolean }
   | { type: 'heap'; text: string }
+  | { type: 'listens' }
 
 /**
  * The `leaving` reason of an app that has closed its last server or disconnected from the
@@ -136,7 +137,7 @@ export function parseStatus(line: string): Status | string {
     if (text === undefined) return syntaxError(line, '"heap TEXT" in printable ASCII')
     return { type: 'heap', text }
   }
-  if (line === 'pong') return { type: 'pong' }
+  if (line === 'pong' || line === 'listens') return { type: line }
   if (line === 'shutdown graceful') return { type: 'shutdown', graceful: true }
   if (line === 'shutdown now') return { type: 'shutdown', graceful: false }
   return syntaxError(line, 'a valid protocol line')
@@ -199,6 +200,7 @@ function parseTextStatus(line: string, type: 'label' | 'client'): Status | strin
  * - `adopted`: the kid has accepted connections from other kids, without an order. They are parked.
  * - `sessions`: whether clients have used the kid's sessions recently, so that it must not retire.
  * - `heap`: a piece of a message for `leakGuard`: see features/monitoring/memory/protocol.ts.
+ * - `listens`: the app has an export, but calls `listen()` itself. It may precede `idle`.
  */
 export function formatStatus(status: Status): string {
   switch (status.type) {
@@ -226,6 +228,8 @@ export function formatStatus(status: Status): string {
       return `${status.type} ${checkRange(status.count, 1, MAX_CONNECTION_COUNT)}\n`
     case 'overload':
       return `overload ${status.level}\n`
+    case 'listens':
+      return 'listens\n'
     case 'sessions':
       return `sessions ${status.isInUse ? 'on' : 'off'}\n`
     case 'queues':

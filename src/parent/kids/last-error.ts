@@ -2,6 +2,7 @@
 
 import { unescape as decodePercent } from 'node:querystring'
 import {
+  mustListenHint,
   noExportHint,
   sourceLocationPattern,
   startFailurePrefix,
@@ -94,8 +95,9 @@ export class LastErrorFinder {
 
 /** After `connect().then(listen).catch(console.error)`, the app's exports are not the problem. */
 function withAppError(report: string, lastLine: string | undefined): string {
-  if (lastLine === undefined || !report.endsWith(noExportHint)) return report
-  return `${report.slice(0, -noExportHint.length)}; it last printed: ${lastLine}`
+  const hasNotListened = report.endsWith(noExportHint) || report.endsWith(mustListenHint)
+  if (lastLine === undefined || !hasNotListened) return report
+  return `${report.replace(noExportHint, '')}; it last printed: ${lastLine}`
 }
 
 /** A kid cannot report where a syntax error in an ES module is: Node.js only prints that. */

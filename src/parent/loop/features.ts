@@ -40,6 +40,8 @@ export interface Handover {
   readonly listeningWorkerCount: number
   /** The state of features/operations/schedule, if the old parent has a schedule. */
   readonly schedule?: unknown
+  /** Whether the old kids keep serving an app that has an export, but calls `listen()` itself. */
+  readonly listensItself?: boolean
   /** Takes the listeners of a configured address; each can be claimed once. `name` renames them. */
   claimListeners(key: string, name?: string): Listener[]
   /** Takes all remaining listeners. */
@@ -214,6 +216,8 @@ export interface AppSupport {
   /** Returns a launcher if a node:cluster primary spawns this kid instead of the parent. */
   launcherFor(kid: KidSpec): KidLauncher | undefined
   onKidSpawned(kid: KidNumber, pid: number): void
+  /** Called before a reload or a rollback spawns its first kid. */
+  beforeReload(kind: ReloadKind): void
   /** The error of an app's failed `listen()`, which explains why no kid could start. */
   readonly listenError: Error | undefined
 }

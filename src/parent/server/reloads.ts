@@ -449,6 +449,7 @@ export class ReloadController {
       `reloads: starting generation ${parent.state.generations.last + 1}`,
     )
     this.#lifecycle.startupExits.beginReload()
+    this.#lifecycle.features.apps?.beforeReload(kind)
     // Set up the result first, because the reload may finish synchronously.
     const result = new Deferred()
     this.#reloadResult = result

@@ -52,6 +52,7 @@ test('exported app: a late listen() narrows its port for all kids, and an upgrad
   await startDatabase()
   t.strictSame(await answers(), ['app', 'refused'])
   run.signal('SIGUSR2')
+  await startDatabase()
   await run.logged(/^ready: /, 2)
   t.strictSame(await answers(), ['app', 'refused'])
   t.equal(run.lines(/^closed .*where the export/).length, 1)

@@ -49,7 +49,7 @@ test('exported function', async (t) => {
       await finishStart(run)
       await run.ready()
       run.signal('SIGHUP')
-      await run.logged(waiting, 2)
+      await run.logged(/^waiting for the app to listen.*listens itself/)
       t.equal(await run.exchange(), 'app')
       await finishStart(run, 2)
       await run.logged(/^reloaded/)

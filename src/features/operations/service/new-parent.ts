@@ -14,7 +14,6 @@ import { eofTimeoutMs } from '../../../parent/kids/output-pipe.js'
 import type { KeyedListener } from '../../../parent/loop/features.js'
 import { LineSplitter } from '../../../protocol/line-splitter.js'
 import { close, openSocketPair, writeText } from '../../../system/descriptors.js'
-import type { FileTrustRecord } from '../../../system/processes/file-trust.js'
 import type { PreforkdCommand } from '../../../system/processes/preforkd-command.js'
 import {
   onSpawnError,
@@ -22,7 +21,7 @@ import {
   startProcess,
 } from '../../../system/processes/start-process.js'
 import { newParentUpLine, stopLines } from './system/handover.js'
-import { type ClientLimitsHandover, encodeHandover } from './system/handover-format.js'
+import { encodeHandover, type FeatureState } from './system/handover-format.js'
 
 /** Like a kid, a new parent that has to wait for a CPU gets up to this many times its timeout. */
 const maxTimeoutFactor = 10
@@ -58,10 +57,9 @@ export class NewParent {
     env: NodeJS.ProcessEnv,
     firstKid: number,
     workers: number,
-    fileTrust?: FileTrustRecord,
-    schedule?: object,
-    clientLimits?: ClientLimitsHandover,
+    state: FeatureState = {},
   ) {
+    const { fileTrust, clientLimits } = state
     const [answerFd, theirAnswerFd] = openSocketPair()
     let sockets: readonly [number, number] | undefined
     try {
@@ -71,9 +69,7 @@ export class NewParent {
         theirAnswerFd,
         firstKid,
         workers,
-        fileTrust,
-        schedule,
-        clientLimits,
+        state,
       )
       const lockFds = clientLimits?.lockFd === undefined ? [] : [clientLimits.lockFd]
       const flags = fileTrust?.users.length ? flagsWithoutEnvFiles() : process.execArgv

@@ -14,12 +14,15 @@ import { AppListeners, portWaitMsDuringReload } from './parent/app-listeners.js'
 import { trackAppProgress } from './parent/app-progress.js'
 import { ClusterRelay } from './parent/cluster.js'
 import { rememberLongRunningApps } from './parent/long-running.js'
+import { SelfListeningReleases } from './parent/self-listening.js'
 import { warnAboutSlowStarts } from './parent/slow-starts.js'
 import { UnitRegistry } from './unit/parent/units.js'
 
 interface AppFeature extends AppSupport {
   readonly hooks: readonly ParentFeature[]
   readonly stats: StatusSource
+  /** Whether a kid is up whose release has an export, but calls `listen()` itself. */
+  readonly listensItself: boolean
   /** The warnings about addresses that the serving generation could not change, if any. */
   readonly reloadWarnings: readonly string[] | undefined
 }
@@ -34,6 +37,7 @@ export function createAppFeature(
   const units = new UnitRegistry(server, isTrial)
   const listeners = openAppListeners(server, isTrial)
   const progress = trackAppProgress(server)
+  const selfListening = new SelfListeningReleases(server)
   return {
     hooks: [
       relay,
@@ -41,11 +45,16 @@ export function createAppFeature(
       warnAboutSlowStarts(server),
       rememberLongRunningApps(),
       progress,
+      selfListening,
       listeners,
     ],
     stats: progress,
     launcherFor: (kid) => units.launcherFor(kid),
     onKidSpawned: (kid, pid) => relay.onKidSpawned(kid, pid),
+    beforeReload: (kind) => selfListening.beforeReload(kind),
+    get listensItself() {
+      return selfListening.hasKidUp()
+    },
     get listenError() {
       return listeners.listenError
     },

@@ -47,10 +47,18 @@ interface EncodedHandover {
   readonly schedule?: object | undefined
   /** The inode of the lock file of `maxPerClient`, which follows the socket for the store. */
   readonly clientLocks?: string | undefined
+  /** See features/serving/apps/parent/self-listening.ts. */
+  readonly listensItself?: boolean | undefined
+}
+
+/** What the features of the old parent hand over. */
+export interface FeatureState
+  extends Pick<EncodedHandover, 'fileTrust' | 'schedule' | 'listensItself'> {
+  readonly clientLimits?: ClientLimitsHandover | undefined
 }
 
 /** The decoded handover. */
-interface DecodedHandover {
+interface DecodedHandover extends Omit<FeatureState, 'clientLimits'> {
   readonly left: readonly KeyedListener[]
   readonly replyFd: number
   /** The socket that carries the shared store, if the old parent has one. */
@@ -60,8 +68,6 @@ interface DecodedHandover {
   readonly refusalReason?: string
   readonly firstKid?: number | undefined
   readonly workers?: number
-  readonly fileTrust?: FileTrustRecord | undefined
-  readonly schedule?: object | undefined
 }
 
 /**
@@ -74,9 +80,7 @@ export function encodeHandover(
   answerFd: number,
   firstKid: number,
   workers: number,
-  fileTrust?: FileTrustRecord,
-  schedule?: object,
-  clientLimits?: ClientLimitsHandover,
+  { fileTrust, schedule, clientLimits, listensItself }: FeatureState = {},
 ): { fds: number[]; env: Record<string, string> } {
   const fds = [...left.map(({ listener }) => listener.fd), answerFd]
   const handover: EncodedHandover = {
@@ -87,6 +91,7 @@ export function encodeHandover(
     workers,
     fileTrust,
     schedule,
+    listensItself,
     clientLocks: clientLimits?.lockFd === undefined ? undefined : inodeOf(clientLimits.lockFd),
   }
   // The device and inode of a Unix socket's file are bigints, which JSON cannot represent.
@@ -120,7 +125,7 @@ export function decodeHandover(text: string): DecodedHandover {
           return { key, listener: { ...listener, fd: firstInheritedFd + i } }
         })
         const socketFd = hasStoreSocket ? replyFd + 1 : undefined
-        const { fileTrust, schedule, clientLocks } = handover
+        const { fileTrust, schedule, clientLocks, listensItself } = handover
         const hasLocks = clientLocks !== undefined && clientLocks === inodeOf(replyFd + 2)
         const clientLocksFd = hasLocks ? replyFd + 2 : undefined
         return {
@@ -132,6 +137,7 @@ export function decodeHandover(text: string): DecodedHandover {
           fileTrust,
           schedule,
           clientLocksFd,
+          listensItself,
         }
       }
     }

@@ -29,6 +29,7 @@ export class Handover implements Left {
   readonly firstKid: number
   readonly listeningWorkerCount: number
   readonly schedule: object | undefined
+  readonly listensItself: boolean
   readonly #replyFd: number
   #socketFd: number | undefined
   #clientLocksFd: number | undefined
@@ -48,7 +49,9 @@ export class Handover implements Left {
     listeningWorkerCount = 0,
     schedule?: object,
     clientLocksFd?: number,
+    listensItself = false,
   ) {
+    this.listensItself = listensItself
     this.#clientLocksFd = clientLocksFd
     this.schedule = schedule
     this.listeningWorkerCount = listeningWorkerCount
@@ -68,8 +71,7 @@ export class Handover implements Left {
     const text = env[handoverVariable]
     delete env[handoverVariable]
     if (text === undefined) return undefined
-    const { left, replyFd, socketFd, refusalReason, firstKid, workers, schedule, clientLocksFd } =
-      decodeHandover(text)
+    const { left, replyFd, socketFd, refusalReason, clientLocksFd, ...state } = decodeHandover(text)
     if (refusalReason !== undefined) {
       write(replyFd, Buffer.from(refusalReason))
       throw new UsageError(refusalReason)
@@ -77,7 +79,16 @@ export class Handover implements Left {
     const fds = [...left.map(({ listener }) => listener.fd), replyFd, socketFd ?? replyFd]
     for (const fd of fds) setCloseOnExec(fd)
     if (clientLocksFd !== undefined) setCloseOnExec(clientLocksFd)
-    return new Handover(left, replyFd, socketFd, firstKid, workers, schedule, clientLocksFd)
+    return new Handover(
+      left,
+      replyFd,
+      socketFd,
+      state.firstKid,
+      state.workers,
+      state.schedule,
+      clientLocksFd,
+      state.listensItself,
+    )
   }
 
   /**

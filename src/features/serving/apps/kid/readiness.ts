@@ -1,8 +1,10 @@
 /** Decides when an app has opened its ports and is ready, so that its kid can report that. */
 
 import { EventEmitter, once } from 'node:events'
+import { KidError } from '../../../../common/errors.js'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import { writeLogLine } from '../../../../kid/runtime/handler/log.js'
+import { mustListenHint, startFailurePrefix } from '../../../../protocol/kid-settings.js'
 import type { ListenerClaims } from './listener-claims.js'
 
 /** How long to wait for a first `listen()` after the app's module has been evaluated. */
@@ -11,11 +13,15 @@ const firstListenTimeoutMs = 1_000
 const startFunctionTimeoutMs = 10_000
 /** The part of `readyTimeout` that is kept for serving such an export after all. */
 const exportReserveMs = 2_000
+/** How long an app with `mustListen` may take, unless `readyTimeout` is set. */
+const requiredListenTimeoutMs = 60_000
+
+type ListenWaitEnd = 'started' | 'timeout' | 'emptyLoop'
 
 /** The progress of an app's startup. */
 export class AppReadiness {
-  /** Whether an empty event loop leads to serving the export, instead of a failed start. */
-  isAwaitingStartFunction = false
+  /** Whether `#waitForListen()` handles an empty event loop. */
+  isAwaitingListen = false
   readonly #kid: KidProcess
   readonly #listenerClaims: ListenerClaims
   readonly #isListening: () => boolean
@@ -102,29 +108,70 @@ export class AppReadiness {
       performance.now() + startFunctionTimeoutMs,
       given.includes('readyTimeout') ? readyTimeout - exportReserveMs : Infinity,
     )
-    const hasStarted = () => this.#isListening() || this.#hasForked
     await this.waitForFirstListen()
     const timeoutMs = deadline - performance.now()
-    if (hasStarted() || timeoutMs <= 0) return
+    if (this.#hasStarted || timeoutMs <= 0) return
     writeLogLine(
       'info',
       'preforkd.app.awaiting_listen',
       `waiting for the app to listen, for up to ${Math.ceil(timeoutMs / 1_000)} s more: the function that ${path} exports declares no parameter; if it is a TCP handler, use --handler`,
     )
-    this.isAwaitingStartFunction = true
-    await new Promise((resolve) => {
-      const stopWaiting = () => {
-        this.isAwaitingStartFunction = false
+    await this.#waitForListen(timeoutMs)
+  }
+
+  /**
+   * Replaces `waitForFirstListen()` if the export must not be served.
+   * @throws KidError if the app does not listen
+   */
+  async requireListen(path: string): Promise<void> {
+    await this.waitForFirstListen()
+    if (this.#hasStarted) return
+    writeLogLine(
+      'info',
+      'preforkd.app.awaiting_listen',
+      `waiting for the app to listen: the export of ${path} is not served, because the running release listens itself`,
+    )
+    const describeTimeout = () =>
+      `${path} has not called listen() after ${Math.round(performance.now() / 1_000)} s${mustListenHint}`
+    // Only the parent can enforce `readyTimeout`, which it extends on a busy machine.
+    const hasReadyTimeout = this.#kid.startupInfo.settings.given.includes('readyTimeout')
+    if (hasReadyTimeout)
+      this.#kid.handleDependencies.signal.addEventListener('abort', () => {
+        if (this.isAwaitingListen && !this.#kid.drain.isStopping)
+          process.stderr.write(`${startFailurePrefix}${describeTimeout()}\n`)
+      })
+    const end = await this.#waitForListen(
+      hasReadyTimeout ? undefined : requiredListenTimeoutMs - firstListenTimeoutMs,
+    )
+    if (end === 'started' || this.#hasStarted || this.#kid.drain.hasStarted) return
+    throw new KidError(
+      end === 'timeout'
+        ? describeTimeout()
+        : `${path} exited without calling listen()${mustListenHint}`,
+    )
+  }
+
+  get #hasStarted(): boolean {
+    return this.#isListening() || this.#hasForked
+  }
+
+  /** Does not keep the event loop alive. */
+  #waitForListen(timeoutMs: number | undefined): Promise<ListenWaitEnd> {
+    this.isAwaitingListen = true
+    return new Promise((resolve) => {
+      const stopWaiting = (end: ListenWaitEnd) => {
+        this.isAwaitingListen = false
         clearTimeout(timer)
-        process.off('beforeExit', stopWaiting)
+        process.off('beforeExit', onEmptyLoop)
         this.#startupEvents.off('complete', onComplete)
         // A promise alone would not revive an empty event loop.
-        setImmediate(resolve)
+        setImmediate(resolve, end)
       }
+      const onEmptyLoop = () => stopWaiting('emptyLoop')
       // Deferred, because a probe is closed in its `listening` callback.
-      const onComplete = () => setImmediate(() => hasStarted() && stopWaiting())
-      const timer = setTimeout(stopWaiting, timeoutMs).unref()
-      process.on('beforeExit', stopWaiting)
+      const onComplete = () => setImmediate(() => this.#hasStarted && stopWaiting('started'))
+      const timer = timeoutMs && setTimeout(stopWaiting, timeoutMs, 'timeout').unref()
+      process.on('beforeExit', onEmptyLoop)
       this.#startupEvents.on('complete', onComplete)
     })
   }

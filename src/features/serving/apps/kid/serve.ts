@@ -1,5 +1,6 @@
 /** Serves a kid's connections with the servers that the app creates itself (option `app`). */
 
+import { acceptsListensStatus } from '../../../../compat/older-parent.js'
 import type { KidService } from '../../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import { exitWithStartupError } from '../../../../kid/lifecycle/startup.js'
@@ -76,6 +77,7 @@ export class AppRuntime {
     const events: ServerEvents = {
       onListening: (listening) => this.#onListening(listening),
       onClosed: (listening) => this.#onServerClosed(listening),
+      onExportSuperseded: () => this.#reportSelfListening(),
       onUnsharedListen: (address, server, request) => {
         const worker = this.#worker
         // An exclusive server without a shared listener has no event, and nothing to drain.
@@ -169,9 +171,9 @@ export class AppRuntime {
     }
   }
 
-  /** Whether the export is served as soon as the event loop is empty. */
-  get hasExportToServe(): boolean {
-    return this.#readiness.isAwaitingStartFunction
+  /** Whether a file with an export is waited for. That wait handles an empty event loop. */
+  get isAwaitingListen(): boolean {
+    return this.#readiness.isAwaitingListen
   }
 
   get #isInUnit(): boolean {
@@ -223,12 +225,15 @@ export class AppRuntime {
     const module = await importApp(path, this.#kid.importModule).catch(() => undefined)
     const defaultExport = module?.default
     const protocol = detectProtocol(defaultExport)
-    if (protocol !== undefined) this.#serverInterceptor.setExport(defaultExport)
-    if (protocol === undefined || this.#router.hasServers) return
-    if (protocol === 'tcp' && (defaultExport as Handler).length === 0)
+    if (protocol === undefined) return
+    this.#serverInterceptor.setExport(defaultExport)
+    if (this.#router.hasServers) return this.#reportSelfListening()
+    if (this.#settings.mustListen) await this.#readiness.requireListen(path)
+    else if (protocol === 'tcp' && (defaultExport as Handler).length === 0)
       await this.#readiness.waitForStartFunction(path)
     else await this.#readiness.waitForFirstListen()
-    if (this.#router.hasServers || this.#hasForked) return
+    if (this.#hasForked) return
+    if (this.#router.hasServers || this.#settings.mustListen) return this.#reportSelfListening()
     this.#exportedModule = module
     if (protocol === 'tcp') this.#router.exportedHandler = defaultExport as Handler
     const isServed = await listenForExportedApp(
@@ -238,10 +243,15 @@ export class AppRuntime {
       this.#listenerClaims,
       this.#serverInterceptor,
     )
-    if (!isServed || !this.#role.isPrimary) return
+    if (!isServed) return this.#reportSelfListening()
+    if (!this.#role.isPrimary) return
     process.stdout.write(
       `serves ${exportDescriptions[protocol]} that ${path} exports, because that does not call listen()\n`,
     )
+  }
+
+  #reportSelfListening(): void {
+    if (acceptsListensStatus(this.#settings)) this.#kid.sendStatus({ type: 'listens' })
   }
 
   #serveConnection(fd: number, kid: Kid): ServedConnection {

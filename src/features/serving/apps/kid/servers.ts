@@ -40,6 +40,8 @@ export interface ListeningServer {
 export interface ServerEvents {
   onListening(listening: ListeningServer): void
   onClosed(listening: ListeningServer): void
+  /** A late `listen()` shows that the app did not need its export to be served. */
+  onExportSuperseded?(): void
   /**
    * The app listens on an address without a shared listener, so Node.js opens it separately in
    * each kid.
@@ -232,8 +234,9 @@ export class ServerInterceptor {
           ? overlapsPort(request, entry)
           : request.port !== 0 && server.listeners('request').some((each) => each === exported)),
     )
-    if (isReplaced)
-      for (const entry of [...this.#exportByEntry.keys()]) this.#releaseListeners(entry, false)
+    if (!isReplaced) return
+    for (const entry of [...this.#exportByEntry.keys()]) this.#releaseListeners(entry, false)
+    this.#events.onExportSuperseded?.()
   }
 
   #reportIfExportedApp(entry: ListeningServer): void {
@@ -241,6 +244,7 @@ export class ServerInterceptor {
     if (this.#exportByEntry.has(entry) || !this.#isServerOfExport?.(server)) return
     // A slower kid would serve its export there without TLS.
     if (isTlsServer(server) && !this.#hasServedExport) return
+    if ([...this.#exportByEntry.keys()].some(isOnDefaultPort)) this.#events.onExportSuperseded?.()
     const lost = listeners.flatMap(
       ({ number }) => this.#listenerClaims.reportAppListener?.(number) ?? [],
     )
@@ -457,4 +461,9 @@ function alreadyListeningError(): Error {
 /** Node's error for a second `close()`. */
 function notRunningError(): Error {
   return Object.assign(new Error('Server is not running.'), { code: 'ERR_SERVER_NOT_RUNNING' })
+}
+
+/** Whether nobody has chosen an export's port, neither with `PORT` nor by socket activation. */
+function isOnDefaultPort({ request, listeners }: ListeningServer): boolean {
+  return request.host === undefined && matchesAddressExactly(request, listeners)
 }

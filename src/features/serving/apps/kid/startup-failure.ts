@@ -21,7 +21,7 @@ const internalFramePattern = /^ +at .*(node:internal\/|preforkd\/dist\/)/
 /** Reports startup failures of the app until the returned function is called. */
 export function reportStartupFailures(
   entryPath: string,
-  hasExportToServe = () => false,
+  isAwaitingListen = () => false,
 ): () => void {
   const onError = (error: unknown) => {
     // The app handles uncaught exceptions itself.
@@ -37,7 +37,7 @@ export function reportStartupFailures(
   // The kid does not keep the event loop alive before the app listens, so `beforeExit` means
   // that the app has finished.
   const onEnd = () => {
-    if (hasExportToServe()) return
+    if (isAwaitingListen()) return
     const reason = `exited without calling listen()${noExportHint}`
     exitWithStartupError(new KidError(`${entryPath} ${reason}`))
   }

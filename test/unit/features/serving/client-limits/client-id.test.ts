@@ -53,7 +53,7 @@ test('client limits: only they raise the versions that an earlier release reject
   const settings = [{}, { maxPerClient: 1 }, { allowFrom: ['unix'] }]
   t.strictSame(settings.map(encodeKidSettings).map(versionOf), [1, 2, 2])
   const handovers = [undefined, { lockFd: undefined }].map(
-    (limits) => encodeHandover([], 2, 1, 0, undefined, undefined, limits).env.PREFORKD_BEQUEST,
+    (limits) => encodeHandover([], 2, 1, 0, { clientLimits: limits }).env.PREFORKD_BEQUEST,
   )
   t.strictSame(handovers.map(versionOf), [1, 2])
 })
