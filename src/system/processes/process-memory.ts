@@ -23,3 +23,10 @@ export function anonymousBytes(pid: number): number | undefined {
   const [, resident, fileBacked] = readSmallProcFile(`/proc/${pid}/statm`).split(' ')
   return fileBacked === undefined ? undefined : pagesToBytes(Number(resident) - Number(fileBacked))
 }
+
+/** Like `anonymousBytes`, but forked processes split the pages that they share, if that is known. */
+export function proportionalAnonymousBytes(pid: number): number | undefined {
+  const [, kib] =
+    /^Pss_Anon:\s+(\d+) kB$/m.exec(readSmallProcFile(`/proc/${pid}/smaps_rollup`)) ?? []
+  return kib === undefined ? anonymousBytes(pid) : Number(kib) * 1_024
+}

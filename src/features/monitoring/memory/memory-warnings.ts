@@ -18,6 +18,7 @@ import { usesBuiltinKid } from '../../../options/serve-target.js'
 import { collectNodeFlags } from '../../../parent/kids/spawn/node-arguments.js'
 import { readEnvironment } from '../../../parent/kids/spawn/release.js'
 import type { LogLine, ReportedEffectOf } from '../../../parent/reporting/log-lines.js'
+import { measureDescendants } from './child-memory.js'
 import { isLimitedByMemory, measureMemory } from './memory.js'
 
 /** Most apps do not even start with a smaller old space. */
@@ -39,7 +40,7 @@ export function memoryShortageLine({ kids, memory }: ReportedEffectOf<'memorySho
  */
 export function memoryAdvice(pid: number, options: Options): string {
   const { maxKids, startKids } = options
-  const memory = measureMemory([{ pid, isUp: true }])
+  const memory = measureMemory([{ pid, isUp: true, childBytes: measureDescendants(pid) }])
   if (memory === undefined) return ''
   const kids = kidsThatFit(memory)
   const fewerNote = kids < maxKids ? `, fewer than maxKids (${maxKids})` : ''

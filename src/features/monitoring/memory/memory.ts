@@ -5,6 +5,7 @@ import type { Options } from '../../../options/registry.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
 import { lowestMemoryLimit } from '../../../system/processes/memory-limit.js'
 import { anonymousBytes } from '../../../system/processes/process-memory.js'
+import { startupChildBytes } from './child-memory.js'
 
 /** Whether memory limits the pool. An explicit number of kids always wins. */
 export function isLimitedByMemory({ fixed, given }: Options): boolean {
@@ -14,6 +15,8 @@ export function isLimitedByMemory({ fixed, given }: Options): boolean {
 export interface KidProcess {
   readonly pid: number
   readonly isUp: boolean
+  /** The memory of the child processes that it has started with. */
+  readonly childBytes?: number
 }
 
 /** Measures memory now; undefined if unavailable. `lastBytesPerKid` is used while no kid is up. */
@@ -26,8 +29,8 @@ export function measureMemory(
   let ofKids = 0
   let bytesOfUpKids = 0
   let upCount = 0
-  for (const { pid, isUp } of kids) {
-    const bytes = anonymousBytes(pid) ?? 0
+  for (const { pid, isUp, childBytes = 0 } of kids) {
+    const bytes = (anonymousBytes(pid) ?? 0) + childBytes
     ofKids += bytes
     if (!isUp || bytes === 0) continue
     bytesOfUpKids += bytes
@@ -61,7 +64,9 @@ export function measurePoolMemory(parent: PoolMemoryInput): MemoryReading | unde
   const { kids, pool } = parent.state
   const processes = [...kids.values()].flatMap(({ number, stage }) => {
     const pid = parent.pidOf(number)
-    return pid === undefined ? [] : [{ pid, isUp: stage === 'up' }]
+    return pid === undefined
+      ? []
+      : [{ pid, isUp: stage === 'up', childBytes: startupChildBytes(parent, number) }]
   })
   return measureMemory(processes, pool.memory?.kidAverageBytes)
 }

@@ -19,6 +19,7 @@ import {
   type MemoryLimit,
 } from '../../../system/processes/memory-limit.js'
 import { anonymousBytes } from '../../../system/processes/process-memory.js'
+import { startupChildBytes } from './child-memory.js'
 import { isLimitedByMemory, measurePoolMemory } from './memory.js'
 
 interface Shortage {
@@ -146,7 +147,7 @@ function listServingKids({ state }: ParentView): KidView[] {
 
 function bytesOfKid(parent: ParentView, kid: KidNumber): number {
   const pid = parent.pidOf(kid)
-  return pid === undefined ? 0 : (anonymousBytes(pid) ?? 0)
+  return pid === undefined ? 0 : (anonymousBytes(pid) ?? 0) + startupChildBytes(parent, kid)
 }
 
 function freeBytes(memory: MemoryLimit | undefined): number {

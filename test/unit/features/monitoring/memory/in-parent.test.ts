@@ -83,6 +83,26 @@ test('measureMemory: a kid that is starting or gone does not change the average'
   t.equal(measureMemory(kids), undefined)
 })
 
+test("limitMemory: a kid's size includes only the descendants that it came up with", async (t) => {
+  const { feature } = setUp(t, 5_000, { fixed: false, given: [] })
+  const processWith = (pid: number, children: string, kib: number) => ({
+    [`/proc/${pid}/task`]: [`${pid}`],
+    [`/proc/${pid}/task/${pid}/children`]: children,
+    [`/proc/${pid}/smaps_rollup`]: `Pss_Anon: ${kib} kB\nAnonymous: 900000 kB\n`,
+  })
+  // The process 102 is a kid too, like a worker of node:cluster.
+  fakeFiles(t, {
+    ...processWith(101, '102 201', 1),
+    ...processWith(102, '', 1),
+    ...processWith(201, '202', 40_000),
+    ...processWith(202, '', 60_000),
+  })
+  const expected = { kidsTotalBytes: 302.4e6, kidAverageBytes: 151.2e6 }
+  t.match(feature.readMemory(), expected)
+  fakeFiles(t, { ...processWith(102, '203', 1), ...processWith(203, '', 550_000) })
+  t.match(feature.readMemory(), expected, 'a later job does not count')
+})
+
 test("limitMemory: rejects reloadStep 'all' unless there is memory for the whole new pool", async (t) => {
   // Beside the two kids there is room for three.
   const { server, feature } = setUp(t, 550)
