@@ -207,6 +207,9 @@ export function updateCanaryOnGuardRecycle({ rollout }: State, kid: Kid, reason:
 export function onResponseCounts(step: Step, event: Event & { type: 'responses' }): void {
   const { canary, generation } = step.state.rollout ?? {}
   if (canary === undefined || generation !== event.generation) return
+  // The baseline was a count of connections, which may be far from that of requests.
+  if (!canary.hasResponseCounts)
+    canary.trafficShareBaseline = { ...canary.trafficShareBaseline, old: event.old.requests }
   canary.hasResponseCounts = true
   Object.assign(canary.candidate, event.candidate)
   Object.assign(canary.old, event.old)

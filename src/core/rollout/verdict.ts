@@ -197,7 +197,8 @@ function findCanaryFailure(input: VerdictInput): CanaryFailure | undefined {
   const isDefaultCheck = ageMs < maxCheckDurationMs || durationMs === 0
   if (isDefaultCheck && comparisons.some((each) => mostlyFails(each, earlierFailureRate)))
     return 'failures'
-  const isOldServing = old.succeeded + old.unfinished > 0
+  // Not only good and overdue requests: clients may give up on a hanging one before it is overdue.
+  const isOldServing = old.requests > old.failed + old.intentional5xx
   if (ageMs >= maxCheckDurationMs && isOldServing && comparisons.some(hasOnlyFailed))
     return 'failures'
   if (durationMs === 0) return undefined

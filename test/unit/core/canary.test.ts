@@ -368,7 +368,8 @@ test('canary: keep-alive connections are moved away from the release that has mo
     })
     return ofType(effects, 'rebalance').map(({ kid }) => kid)
   }
-  t.same([rebalancedKids(0, 20), rebalancedKids(10, 20), rebalancedKids(20, 20)], [[2], [], [3]])
+  t.same(rebalancedKids(0, 500), [], "the requests during the new kid's start do not count")
+  t.same([rebalancedKids(0, 520), rebalancedKids(10, 520), rebalancedKids(20, 520)], [[2], [], [3]])
 })
 
 const onDemand = { startKids: 0, minKids: 0, minSpare: 0, maxKids: 2, idleTimeout: 1_000 }
