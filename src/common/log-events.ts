@@ -248,6 +248,7 @@ export const logEvents = [
   'preforkd.shutdown.work_unfinished',
   'preforkd.shutdown.background_ended',
   'preforkd.shutdown.clients_waiting',
+  'preforkd.shutdown.awaiting_response',
   'preforkd.shutdown.left_to_kernel',
   'preforkd.shutdown.work_check_failed',
   'preforkd.shutdown.close_failed',

@@ -25,7 +25,9 @@ import {
   logBackgroundWork,
   logBlockedReplacement,
   logResponsesLeftToKernel,
+  logUnansweredWrites,
   logUnfinishedWork,
+  oneWayAdvice,
   type PendingItem,
 } from './unfinished-work.js'
 
@@ -36,6 +38,9 @@ const quickTeardownMs = 500
 
 /** How often a kid that keeps new clients waiting logs what holds it. */
 const blockingLogIntervalMs = 4_000
+
+/** How long a kid waits for the response to a write before it logs that none may come. */
+const unansweredLogDelayMs = 4_000
 
 /** How long the app may send final messages on its streams before the kid starts to close them. */
 const streamCloseGraceMs = 1_000
@@ -80,6 +85,7 @@ export class DrainSequence {
   /** Set when the last connections were cut: until when their handlers may clean up. */
   #cleanupDeadline: number | undefined
   #nextBlockingLogAt = 0
+  #hasLoggedUnansweredWrites = false
   /** The app's pending work at the last poll. */
   #work: PendingItem[] = []
   /** Whether the signal came before requests or their work had ended, and that is not logged yet. */
@@ -504,6 +510,7 @@ export class DrainSequence {
       work = (await this.#appWork?.poll(() => this.#sleepUntilNextPoll(), scope)) ?? []
     })
     this.#work = work
+    this.#logUnansweredWrites()
     if (isWatchingStreams) this.#hasStreamWork = work.filter(isRequestWork).some(isAwaitedWork)
     if (isClosingRaw) {
       // A listener's `server.close()` must not wait for what may be the next run of a cron job.
@@ -529,6 +536,8 @@ export class DrainSequence {
     const graceMs = Math.min(backgroundGraceMs, timersDeadline - this.#clock.lastResponseAt)
     return {
       timersDeadline,
+      oneWayDeadline: this.deadlines.timersDeadline,
+      isBlockingClients: this.#clock.isBlockingClients,
       lastClientAt,
       backgroundDeadline: lastClientAt + graceMs,
       // A listener can flush its own data, and the wait would start a job that the signal cuts.
@@ -588,24 +597,37 @@ export class DrainSequence {
     logBlockedReplacement(this.#kid.handle.log, pending)
   }
 
+  #logUnansweredWrites(): void {
+    const drainMs = performance.now() - this.#clock.startedAt
+    const writes = this.#work
+      .filter(canFinishInTime)
+      .filter(({ unansweredMs = 0 }) => Math.min(drainMs, unansweredMs) >= unansweredLogDelayMs)
+    if (writes.length === 0 || this.#hasLoggedUnansweredWrites) return
+    this.#hasLoggedUnansweredWrites = true
+    logUnansweredWrites(this.#kid.handle.log, writes)
+  }
+
   #logUnfinishedWork(step: DrainStep, pending: readonly PendingItem[], isWorkLimit = false): void {
     const known = pending.filter(isRequestWork)
     if (known.length === 0 || this.#isTearingDown) return
-    const needsTime = known.some(({ isNeverAwaited }) => !isNeverAwaited)
-    const advice = needsTime ? this.#chooseAdvice(step, isWorkLimit) : undefined
-    logUnfinishedWork(this.#kid.handle.log, step, known, advice)
+    const needsTime = known.some(
+      (each) => !each.hasFixedLimit && (isWorkLimit || !each.mayBeOneWay),
+    )
+    const advice = needsTime ? this.#chooseAdvice(step, isWorkLimit) : []
+    if (known.some(({ mayBeOneWay }) => mayBeOneWay)) advice.push(oneWayAdvice)
+    logUnfinishedWork(this.#kid.handle.log, step, known, advice.join('; ') || undefined)
   }
 
-  #chooseAdvice(step: DrainStep, isWorkLimit: boolean): string | undefined {
+  #chooseAdvice(step: DrainStep, isWorkLimit: boolean): string[] {
     // One with a heartbeat would outlast any timeout.
-    if (this.#hasCutRawConnections) return 'close long-lived connections in a SIGTERM listener'
-    if (isWorkLimit) return 'waitForWork gives more time'
+    if (this.#hasCutRawConnections) return ['close long-lived connections in a SIGTERM listener']
+    if (isWorkLimit) return ['waitForWork gives more time']
     const option = this.#clock.timeoutOption
     // More time would make an outage longer, and gives raw connections none before the signal.
     const isRawLimit = step === 'finish requests' && !this.#clock.isPast('signalDeadline')
     const advice = this.#clock.isBlockingClients || isRawLimit ? [] : [`${option} gives more time`]
     if (step === 'signal the app') advice.push(...this.#adviseOnListener())
-    return advice.length === 0 ? undefined : advice.join('; ')
+    return advice
   }
 
   #adviseOnListener(): string[] {

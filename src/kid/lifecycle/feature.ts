@@ -76,6 +76,10 @@ export interface KidService {
 export interface PendingWorkScope {
   /** A timer that is due later is too late. */
   readonly timersDeadline: number
+  /** From then on, a write on a one-way connection is not waited for. */
+  readonly oneWayDeadline?: number
+  /** Whether nobody serves new clients until this kid has exited. */
+  readonly isBlockingClients?: boolean
   /** When the kid last served a client, also before the drain. -Infinity if it never did. */
   readonly lastClientAt: number
   /** A thread from the startup is waited for until then: a client may have given it data. */

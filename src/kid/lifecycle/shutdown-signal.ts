@@ -98,7 +98,12 @@ export class ShutdownSignal {
 
   /** pm2 stops apps with SIGINT, so one that was written for pm2 may listen only for that. */
   get #chooseSignal(): [signal: 'SIGTERM' | 'SIGINT', kidListener: () => void] {
-    const expectsSigint = this.#kid.runsApp && !hasOtherListeners('SIGTERM', this.onSigterm)
+    const sigtermCount = countOtherListeners('SIGTERM', this.onSigterm)
+    // signal-exit listens for both signals, but an app may have removed its listeners.
+    const expectsSigint =
+      this.#kid.runsApp &&
+      sigtermCount <= countSignalExitListeners() &&
+      countOtherListeners('SIGINT', ignoreSignal) > sigtermCount
     return expectsSigint ? ['SIGINT', ignoreSignal] : ['SIGTERM', this.onSigterm]
   }
 

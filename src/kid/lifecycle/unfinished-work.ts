@@ -17,8 +17,12 @@ export interface PendingItem {
   readonly isBackground?: boolean
   /** It may not be the app's work at all, so it is waited for but not logged. */
   readonly isUncertain?: boolean
-  /** No option makes the kid wait for it, so its warning names none. */
-  readonly isNeverAwaited?: boolean
+  /** No option makes the kid wait longer for it, so its warning names none. */
+  readonly hasFixedLimit?: boolean
+  /** For a write that is no HTTP request, and so may get no response: how long ago it was sent. */
+  readonly unansweredMs?: number
+  /** That write went to a broker or a log collector, so a longer timeout would not help. */
+  readonly mayBeOneWay?: boolean
   /** A timer that would be due in time, but is taken for a scheduler's. */
   readonly isDropped?: boolean
 }
@@ -100,6 +104,18 @@ export function logBlockedReplacement(log: EventLogger, pending: readonly Pendin
   log.info(
     { event: 'preforkd.shutdown.clients_waiting' },
     `new clients wait until this kid has exited; it is held by: ${listNames(pending)}`,
+  )
+}
+
+/** The advice for a connection that may be one-way. */
+export const oneWayAdvice =
+  'a publish or a log line gets no response, so close such a connection in a SIGTERM listener'
+
+/** Explains a long wait for the responses to these writes. */
+export function logUnansweredWrites(log: EventLogger, pending: readonly PendingItem[]): void {
+  log.info(
+    { event: 'preforkd.shutdown.awaiting_response' },
+    `the drain still waits for ${listNames(pending)}; ${oneWayAdvice}`,
   )
 }
 

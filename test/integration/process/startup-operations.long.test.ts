@@ -21,7 +21,7 @@ async function serveAndStop(t: Test, MODE: string, TRANSPORT: string): Promise<C
     peer = socket.on('error', () => {})
     socket.on('data', (query) => {
       if (String(query) === 'hello') socket.write('done')
-      if (String(query) === 'commit') setTimeout(() => socket.write('done'), commitMs).unref()
+      if (String(query).endsWith('commit')) setTimeout(() => socket.write('done'), commitMs).unref()
     })
   }
   const database =
@@ -56,6 +56,16 @@ test('startup operations', async (t) => {
       t.strictSame(run.lines(warning), [])
     })
   }
+
+  void t.test('stop: does not await a BLPOP with a PING behind it', async (t) => {
+    const run = await serveAndStop(t, 'pinging consumer', 'unix')
+    t.strictSame(run.lines(warning), [])
+  })
+
+  void t.test('stop: briefly awaits a query on a connection that was never idle', async (t) => {
+    const run = await serveAndStop(t, 'busy', 'unix')
+    t.equal(run.lines(/^has committed/).length, 1)
+  })
 
   void t.test('stop: warns when it cuts a connection that was never idle', async (t) => {
     const run = await serveAndStop(t, 'long poll', 'unix')

@@ -160,8 +160,12 @@ export function createFakeServer(
     kids.push(kid)
     return kid.launcher(() => fake.newKid(kid))
   }
-  const apps = { launcherFor, onKidSpawned: () => {},
-      beforeReload: () => {}, listenError: undefined }
+  const apps = {
+    launcherFor,
+    onKidSpawned: () => {},
+    beforeReload: () => {},
+    listenError: undefined,
+  }
   server.setFeatures({ hooks: [recorder, hook], apps, ...features })
   t.teardown(() => server.stop({ graceful: false }).catch(() => {}))
   const fake = {

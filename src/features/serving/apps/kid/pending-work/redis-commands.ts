@@ -1,5 +1,8 @@
 /** Recognizes the Redis commands with which a consumer waits for its next job. Pure. */
 
+/** What node-redis writes with `pingInterval`, also while it is blocked. */
+export const pingCommand = '*1\r\n$4\r\nPING\r\n'
+
 /** Not anchored, because a pipeline may first acknowledge the previous job. */
 const blockingReadPattern =
   /\*\d+\r\n\$\d+\r\n(b[lr]pop|bzpopmax|blmove|b[lz]mpop|xread(?:group)?)\r\n((?:\$\d+\r\n.*\r\n)+)$/i

@@ -9,7 +9,7 @@ import { performance } from 'node:perf_hooks'
 import type { TLSSocket } from 'node:tls'
 import type { Handles } from './handles.js'
 import { LiveMap } from './live-map.js'
-import { parseBlockingKeys } from './redis-commands.js'
+import { parseBlockingKeys, pingCommand } from './redis-commands.js'
 import { StartupOperations, type Traffic } from './startup-operations.js'
 
 /**
@@ -165,6 +165,8 @@ export class OutboundSockets {
     if (outbound === undefined) return
     outbound.bytesReadAtLastWrite = socket.bytesRead
     outbound.lastWriteAt = performance.now()
+    // Redis answers a PING only after the blocking read before it.
+    if (chunk === pingCommand) return
     outbound.lastCommand =
       typeof chunk === 'string' && chunk.length <= maxCommandLength ? chunk : ''
     if (outbound.bytesReadAtLastWrite < maxHandshakeBytes)
@@ -179,6 +181,12 @@ function readTraffic(socket: Socket, outbound: OutboundSocketState): Traffic | u
   if (socket.destroyed) return undefined
   const isWaiting = isAwaitingResponse(socket, outbound)
   return { isWaiting, sent: socket.bytesWritten, received: socket.bytesRead }
+}
+
+/** Whether the app only sends on this socket. One that it has ended may await the peer's close. */
+export function isWriteOnly(socket: Socket): boolean {
+  const { writable, readableFlowing, bytesRead } = socket
+  return writable && readableFlowing === null && bytesRead === 0 && !isConnecting(socket)
 }
 
 /** Includes the TLS handshake. */

@@ -3,11 +3,14 @@
  * subscription or a loop of long polls keeps its connection waiting. A query leaves it idle.
  */
 
-import { clearInterval, setInterval } from 'node:timers'
+import { clearTimeout, setTimeout } from 'node:timers'
 
 /** Sampled, because no event shows the traffic of an addon, or of TLS on an existing socket. */
 const sampleIntervalMs = 100
 const maxIdleMs = 500
+/** A consumer waits for life, so the sampling backs off after 10 s without an idle connection. */
+const samplesBeforeBackoff = 100
+const backoffIntervalMs = 1_000
 
 /** The state of a connection. The counters may have any unit. */
 export interface Traffic {
@@ -28,13 +31,14 @@ interface Operation {
 export class StartupOperations<Connection> {
   readonly #operations = new Map<Connection, Operation>()
   #timer: NodeJS.Timeout | undefined
+  #samplesSinceIdle = 0
 
   /** Does nothing unless the connection is waiting. */
   add(connection: Connection, readTraffic: Operation['readTraffic']): void {
     const atStartup = readTraffic()
     if (!atStartup?.isWaiting) return
     this.#operations.set(connection, { readTraffic, atStartup, idleMs: 0 })
-    this.#timer ??= setInterval(() => this.sample(), sampleIntervalMs).unref()
+    this.#scheduleSample()
   }
 
   has(connection: Connection): boolean {
@@ -54,15 +58,23 @@ export class StartupOperations<Connection> {
   }
 
   sample(): void {
+    this.#samplesSinceIdle++
     for (const [connection, operation] of this.#operations) {
       const traffic = operation.readTraffic()
+      if (!traffic?.isWaiting) this.#samplesSinceIdle = 0
       const changeMs = traffic?.isWaiting ? -sampleIntervalMs : sampleIntervalMs
       operation.idleMs = Math.max(0, operation.idleMs + changeMs)
       if (traffic === undefined || operation.idleMs >= maxIdleMs)
         this.#operations.delete(connection)
     }
-    if (this.#operations.size > 0) return
-    clearInterval(this.#timer)
-    this.#timer = undefined
+    this.#scheduleSample()
+  }
+
+  #scheduleSample(): void {
+    clearTimeout(this.#timer)
+    if (this.#operations.size === 0) return
+    const delayMs =
+      this.#samplesSinceIdle < samplesBeforeBackoff ? sampleIntervalMs : backoffIntervalMs
+    this.#timer = setTimeout(() => this.sample(), delayMs).unref()
   }
 }

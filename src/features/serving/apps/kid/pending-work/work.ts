@@ -1,8 +1,6 @@
 /** Reports the work that an app does outside of its responses, such as mail and webhooks. */
 
 import { subscribe } from 'node:diagnostics_channel'
-import type { Socket } from 'node:net'
-import { loadBuiltinModule } from '../../../../../common/builtins.js'
 import type { AppWork, PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../../../kid/lifecycle/kid-process.js'
 import {
@@ -15,18 +13,9 @@ import { kidTimerMark } from '../../../../../kid/runtime/loop/kid-io.js'
 import { MAX_RETIRE_DELAY_MS } from '../../../../../protocol/limits.js'
 import { countLoopRequests } from '../../../../../system/event-loop.js'
 import { measureCpuUsage } from '../../../../../system/processes/busy-time.js'
-import { formatHostPort } from '../../../../../system/sockets/client-name.js'
-import { readTcpActivity } from '../../../../../system/tcp-info.js'
-import {
-  findConnectionsAwaitingResponse,
-  isAwaitingResponse,
-  type OutboundConnection,
-} from '../../system/awaited-responses.js'
 import { ChildProcesses } from './child-processes.js'
-import { findReferencedHandles, type Handles } from './handles.js'
-import { OutboundRequests } from './requests.js'
-import { OutboundSockets } from './sockets.js'
-import { StartupOperations, type Traffic } from './startup-operations.js'
+import { findReferencedHandles } from './handles.js'
+import { AwaitedResponses } from './responses.js'
 import { PendingTimers, type WorkHistory } from './timers.js'
 import { WorkerThreads } from './worker-threads.js'
 
@@ -47,15 +36,10 @@ export const untrackedAppWork: AppWork = {
 }
 
 export class PendingWork implements AppWork {
-  /** The ports on which the app listens. More may be added later. */
-  readonly #listeningPorts: ReadonlySet<number>
+  readonly #responses: AwaitedResponses
   readonly #timers = new PendingTimers()
-  readonly #sockets = new OutboundSockets()
   readonly #children = new ChildProcesses()
   readonly #workers = new WorkerThreads()
-  readonly #requests = new OutboundRequests()
-  /** Those that TCP_INFO shows, by the key of their connection. */
-  readonly #startupOperations = new StartupOperations<string>()
   #upAt = 0
   #wasBusy = false
   #wasWorking = false
@@ -69,7 +53,7 @@ export class PendingWork implements AppWork {
 
   /** Call it before the app runs. */
   constructor(kid: KidProcess, listeningPorts: ReadonlySet<number>) {
-    this.#listeningPorts = listeningPorts
+    this.#responses = new AwaitedResponses(listeningPorts)
     kid.handleDependencies.signal.addEventListener('abort', () =>
       subscribe('http.server.response.finish', () => kid.drain.onResponse()),
     )
@@ -78,9 +62,7 @@ export class PendingWork implements AppWork {
   /** Whatever is pending when the kid comes up is background work. */
   onKidUp(): void {
     this.#upAt = performance.now()
-    for (const connection of findConnectionsAwaitingResponse())
-      this.#startupOperations.add(connectionKey(connection), () => readTcpTraffic(connection.fd))
-    this.#sockets.markAsBackgroundWork()
+    this.#responses.onKidUp()
     this.onFirstClient()
   }
 
@@ -92,7 +74,7 @@ export class PendingWork implements AppWork {
     this.#timers.markAsBackgroundWork()
     this.#children.markAsBackgroundWork()
     this.#workers.markAsBackgroundWork()
-    this.#requests.markAsBackgroundWork(this.#sockets.allSockets)
+    this.#responses.markRequestsAsBackgroundWork()
   }
 
   async poll(pause: () => Promise<void>, scope: PendingWorkScope): Promise<PendingItem[]> {
@@ -152,7 +134,7 @@ export class PendingWork implements AppWork {
       () => new Promise((resolve) => setTimeout(resolve, cpuSampleMs, kidTimerMark)),
     )
     if (busyShare > minBusyCpuShare || hasRunnableThread) return true
-    if (this.#sockets.hasBusyQueueWorker) return true
+    if (this.#responses.hasBusyQueueWorker) return true
     const scope = scopeOfSurplusKid(startedAt, this.#upAt)
     return this.#listPending(scope, startedAt, newWorkHistory()).some(isAwaitedWork)
   }
@@ -171,89 +153,11 @@ export class PendingWork implements AppWork {
     const referenced = findReferencedHandles()
     return [
       ...listLoopRequests(),
-      ...this.#listAwaitedResponses(since, scope, referenced),
+      ...this.#responses.listPending(scope, referenced, since),
       ...this.#timers.listPending(scope, history),
       ...this.#children.listPending(scope, referenced),
       ...this.#workers.listPending(scope),
     ].filter(({ count }) => count > 0)
-  }
-
-  /** The operations that were already pending at startup are background work. */
-  #listAwaitedResponses(
-    since: number,
-    { includesBackground, lastClientAt }: PendingWorkScope,
-    referenced: Handles,
-  ): PendingItem[] {
-    const allPeers = this.#peersAwaitingResponse(since, true, referenced)
-    const awaitedPeers =
-      includesBackground || allPeers.length === 0
-        ? allPeers
-        : this.#peersAwaitingResponse(since, false, referenced)
-    const describe = (peer: string) => ({ description: `a response from ${peer}`, count: 1 })
-    const doubtfulPeers = Number.isFinite(lastClientAt) ? this.#peersOfReusedConnections() : []
-    return [
-      ...awaitedPeers.map(describe),
-      ...allPeers
-        .filter((peer) => !awaitedPeers.includes(peer))
-        .map((peer) =>
-          doubtfulPeers.includes(peer)
-            ? describeDoubtfulResponse(peer)
-            : { ...describe(peer), isBackground: true, isDueAfterDeadline: true },
-        ),
-    ]
-  }
-
-  /** Where a loop from the startup cannot be told from the queries of requests. */
-  #peersOfReusedConnections(): string[] {
-    const consumers = this.#sockets.socketsAwaitingJobs
-    const consumerKeys = connectionsOf(consumers).map(connectionKey)
-    const sockets = this.#sockets.startupOperations.reusedConnections.filter(
-      (socket) => !consumers.includes(socket),
-    )
-    const keys = [
-      ...this.#startupOperations.reusedConnections.filter((key) => !consumerKeys.includes(key)),
-      ...connectionsOf(sockets).map(connectionKey),
-    ]
-    const paths = sockets.flatMap((socket) => this.#sockets.pathOf(socket) ?? [])
-    return [...keys.map(peerOfKey), ...paths.map((path) => `unix:${path}`)]
-  }
-
-  #peersAwaitingResponse(
-    since: number,
-    includesBackground: boolean,
-    referenced: Handles,
-  ): string[] {
-    const { allSockets } = this.#sockets
-    const unreferencedKeys = new Set(
-      connectionsOf(allSockets.filter((socket) => !referenced.has(socket))).map(connectionKey),
-    )
-    const written = this.#sockets.socketsAwaitingResponse(includesBackground, referenced)
-    const backgroundKeys = new Set([
-      ...this.#startupOperations.connections,
-      ...connectionsOf(this.#sockets.startupOperations.connections).map(connectionKey),
-      ...connectionsOf(this.#sockets.socketsAwaitingJobs).map(connectionKey),
-    ])
-    const byTraffic = [
-      ...findConnectionsAwaitingResponse(since).filter(
-        (each) => !unreferencedKeys.has(connectionKey(each)),
-      ),
-      ...connectionsOf(written),
-    ].filter((each) => includesBackground || !backgroundKeys.has(connectionKey(each)))
-    // HTTP requests count even on unref'd sockets, because libraries such as fetch() unref them.
-    const requested = this.#requests.socketsAwaitingResponse(allSockets, includesBackground)
-    // Ignore the inspector connection, which the parent opens to a blocked kid.
-    const debuggerPort = Number(new URL(loadBuiltinModule('inspector').url() ?? 'ws://none').port)
-    const connections = [...byTraffic, ...connectionsOf(requested)].filter(
-      ({ localPort }) => !this.#listeningPorts.has(localPort) && localPort !== debuggerPort,
-    )
-    const peers = [...new Map(connections.map((each) => [connectionKey(each), each])).values()]
-    const paths = [...new Set([...written, ...requested])].flatMap(
-      (socket) => this.#sockets.pathOf(socket) ?? [],
-    )
-    return [
-      ...peers.map(({ remoteHost, remotePort }) => formatHostPort(remoteHost, remotePort)),
-      ...paths.map((path) => `unix:${path}`),
-    ]
   }
 }
 
@@ -295,36 +199,6 @@ function listLoopRequests(): PendingItem[] {
   ]
 }
 
-/** Waiting could take forever, but the cut may lose the work of a request, so it gets a warning. */
-function describeDoubtfulResponse(peer: string): PendingItem {
-  const description = `a response from ${peer} (taken for a long poll, because its connection has been busy since the startup)`
-  return { description, count: 1, isDueAfterDeadline: true, isNeverAwaited: true }
-}
-
-function readTcpTraffic(fd: number): Traffic | undefined {
-  const activity = readTcpActivity(fd)
-  if (activity === undefined) return undefined
-  const { segmentsSent: sent, segmentsReceived: received } = activity
-  return { isWaiting: isAwaitingResponse(activity), sent, received }
-}
-
 function kindOf({ kind, description }: PendingItem): string {
   return kind ?? description
-}
-
-/** Leaves out the sockets that are not connected over TCP. */
-function connectionsOf(sockets: readonly Socket[]): OutboundConnection[] {
-  return sockets.flatMap(({ localPort, remoteAddress, remotePort }) =>
-    localPort === undefined || remoteAddress === undefined || remotePort === undefined
-      ? []
-      : [{ localPort, remoteHost: remoteAddress, remotePort }],
-  )
-}
-
-function connectionKey({ localPort, remoteHost, remotePort }: OutboundConnection): string {
-  return `${localPort} ${formatHostPort(remoteHost, remotePort)}`
-}
-
-function peerOfKey(key: string): string {
-  return key.slice(key.indexOf(' ') + 1)
 }

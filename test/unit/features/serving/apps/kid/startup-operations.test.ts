@@ -1,8 +1,10 @@
 /** When an operation from the startup has ended, and which Redis commands wait for a job. */
 
+import timers from 'node:timers'
 import { test } from 'tap'
 import { parseBlockingKeys } from '../../../../../../src/features/serving/apps/kid/pending-work/redis-commands.js'
 import { StartupOperations } from '../../../../../../src/features/serving/apps/kid/pending-work/startup-operations.js'
+import { replaceProperties } from '../../../../../support/harness/replace.js'
 
 test('StartupOperations: an operation ends once its connection is mostly idle', async (t) => {
   // One letter for each sample: waiting, idle or closed.
@@ -24,6 +26,28 @@ test('StartupOperations: an operation ends once its connection is mostly idle', 
     state = 'c'
     operations.sample()
   }
+})
+
+test('StartupOperations: sampling backs off until a connection is idle', async (t) => {
+  let delayMs = 0
+  let isWaiting = true
+  const restore = replaceProperties(t, timers, {
+    setTimeout(_: unknown, ms: number) {
+      delayMs = ms
+      return { unref() {} }
+    },
+  })
+  const operations = new StartupOperations<string>()
+  operations.add('a', () => ({ isWaiting, sent: 0, received: 0 }))
+  const delayAfter = (samples: number) => {
+    for (let i = 0; i < samples; i++) operations.sample()
+    return delayMs
+  }
+  const delays = [delayAfter(99), delayAfter(1)]
+  isWaiting = false
+  delays.push(delayAfter(1))
+  restore()
+  t.strictSame(delays, [100, 1_000, 100])
 })
 
 test('parseBlockingKeys: finds the keys of a blocking read at the end of a write', async (t) => {
