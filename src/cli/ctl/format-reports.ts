@@ -304,6 +304,10 @@ export function kidColumns(now: number, kids: readonly KidReport[]): Column<KidR
       isRightAligned,
       text: ({ oldest }) => (oldest === 0 ? '-' : formatDuration(now - oldest, 'short')),
     },
+    // After the other figures, because scripts may read those by position.
+    ...(kids.some(({ failed }) => failed !== undefined)
+      ? [{ title: 'failed', isRightAligned, text: ({ failed }: KidReport) => `${failed ?? '-'}` }]
+      : []),
     ...(kids.some(formatClients) ? [{ title: 'clients', text: formatClients }] : []),
     { title: 'label', text: ({ label }) => label },
   ]

@@ -36,6 +36,7 @@ const droppableColumns = [
   'delay',
   'elu',
   'req/s',
+  'failed',
 ]
 
 /** Renders at most `rows` lines, none wider than `columns`. */
@@ -145,6 +146,10 @@ function kidTableLines(kids: readonly KidReport[], now: number, columns: number)
   }
   if (kids.every((kid) => kid.eventLoop === undefined)) {
     shownColumns = shownColumns.filter(({ title }) => title !== 'elu' && title !== 'delay')
+  }
+  // On a narrow terminal, a column of zeros would displace a more useful one.
+  if (!kids.some(({ failed }) => failed)) {
+    shownColumns = shownColumns.filter(({ title }) => title !== 'failed')
   }
   const lines = () => formatTable(shownColumns, kids).trimEnd().split('\n')
   // Only the label may be truncated, and it keeps a minimum width.

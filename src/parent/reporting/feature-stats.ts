@@ -101,6 +101,8 @@ export interface KidStats {
   readonly eventLoop?: EventLoopReport | undefined
   /** The kid's total, and its rate in the last second; undefined if it records no requests. */
   readonly requests?: { readonly total: number; readonly perSecond: number } | undefined
+  /** The kid's 5xx responses, or else its failed connections; undefined if it counts neither. */
+  readonly failed?: number | undefined
 }
 
 export interface KidDetailStats {

@@ -52,6 +52,7 @@ const describeKid = (kid: Kid) =>
     kid.rss > 0 && sizeParts(kid.rss).join(' '),
     `${Math.round(kid.load * 100)} % CPU`,
     `${pluralize(countServed(kid), kid.requests ? 'request' : 'connection')} done`,
+    kid.failed && `${formatNumber(kid.failed)}\u00A0failed`,
   ]
     .filter(Boolean)
     .join(', ')
@@ -136,6 +137,7 @@ function renderKidTable(status: Status): void {
       [kids.every(hasSlotLimit) ? 'Slots' : 'Held', 'n'],
       ['Parked', 'n'],
       ['Served', 'n'],
+      ['Failed', 'n'],
       ['Memory', 'n'],
       ['CPU', 'n'],
       ['Activity'],
@@ -148,6 +150,7 @@ function renderKidTable(status: Status): void {
       formatHeld(kid),
       kid.parked,
       countServed(kid),
+      kid.failed ?? '',
       kid.rss ? sizeParts(kid.rss).join(' ') : '',
       `${Math.round(kid.load * 100)} %`,
       kid.label,

@@ -96,6 +96,13 @@ test('ctl kids: omits the number of slots for a kid without a slot limit', async
   t.match(squeeze(formatTable(kidColumns(now, kids), kids)), /for held served.* 5s 130 0 /s)
 })
 
+test('ctl kids: an unknown count of failures is a dash, or no column at all', async (t) => {
+  const kids = [kidReport(1, { failed: 7 }), kidReport(2, { failed: 0 }), kidReport(3)]
+  const format = (shown: typeof kids) => squeeze(formatTable(kidColumns(now, shown), shown))
+  t.match(format(kids), /oldest failed label\n.* 7\n.* 0\n.* -\n/)
+  t.match(format([kidReport(1)]), 'oldest label', 'an older server sends no count')
+})
+
 test('ctl kids and kid: unknown figures are dashes, and numbers are right-aligned', async (t) => {
   const eventLoop = { utilization: 0.5, delay: 20, busy: 0 }
   const busy = kidReport(2, { blockedSince: now - 2_000, oldest: now - 3_000, eventLoop })

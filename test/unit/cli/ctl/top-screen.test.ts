@@ -123,6 +123,8 @@ test('top screen: the table has the columns that have data and fit', async (t) =
   const withoutParked = all.replace(' parked', '')
   t.strictSame([titles({}, 77), titles({}, 76)], [all, withoutParked])
   t.equal(titles({ label: 'a' }, 85), withoutParked, 'a label needs room')
+  t.equal(titles({ failed: 0 }, 77), all, 'no failures take no room')
+  t.match(titles({ failed: 1 }, 40), 'failed label', 'failures are dropped last')
   const eventLoop = { utilization: 0, delay: 0, busy: 0 }
   t.match(titles({ eventLoop, requests: { total: 0, perSecond: 0 } }, 120), /req\/s.* elu delay /)
 })

@@ -138,6 +138,22 @@ else {
   })
 
   withServer(
+    "status page: a kid's card and its row show its failures",
+    { ...options, ...handlerOptions('throws'), kids: 1, logs: [], mayLog: [/I throw|handler/] },
+    async (t, served) => {
+      const { msg } = await served.logged(/^status at /)
+      await withPage(t, `http://${msg.replace('status at ', '')}/`, async (page) => {
+        const waitForText = textWaiter(t, page)
+        await served.client({ send: 'hello' }).outcome
+        await waitForText('kids', '1 connection done, 1 failed')
+        await page.locator('details:has(#kid-rows) > summary').click()
+        await waitForText('kid-rows th:nth-child(9)', 'Failed')
+        await waitForText('kid-rows td:nth-child(9)', '1')
+      })
+    },
+  )
+
+  withServer(
     'status page: a kid with a client and a free slot is serving',
     { ...options, kids: 1, slots: 2, logs: [] },
     async (t, served) => {

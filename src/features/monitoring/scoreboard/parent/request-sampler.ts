@@ -17,6 +17,7 @@ export class RequestSampler {
   readonly #samples = [{ at: Date.now(), sums: new RequestTotals() }]
   /** Each kid's total requests, and its rate in the last second. */
   #countsByKid = new Map<number, { total: number; perSecond: number }>()
+  #failuresByKid = new Map<number, number>()
   #requestLog: FailedAndSlowRequests | undefined
 
   /** Takes a sample. */
@@ -29,6 +30,7 @@ export class RequestSampler {
     const timestamp = Date.now()
     const elapsedSeconds = (timestamp - (this.#samples.at(-1)?.at ?? timestamp)) / 1_000
     this.#addSample(timestamp, sums)
+    this.#failuresByKid = currentSums.failuresByKid
     const previousByKid = this.#countsByKid
     this.#countsByKid = new Map()
     for (const [kid, total] of currentSums.countByKid) {
@@ -53,6 +55,11 @@ export class RequestSampler {
   /** A kid's request counts; undefined if it does not record requests. */
   countsOfKid(kid: number) {
     return this.#countsByKid.get(kid)
+  }
+
+  /** A kid's 5xx responses, from the same sample as its total, so that the two can be compared. */
+  failuresOfKid(kid: number): number | undefined {
+    return this.#failuresByKid.get(kid)
   }
 
   /** The latest totals; undefined if no kid records requests. */

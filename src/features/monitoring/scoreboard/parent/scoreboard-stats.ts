@@ -102,6 +102,9 @@ export class ScoreboardStats implements StatusSource {
     return {
       eventLoop: this.#eventLoops.get(number)?.report,
       requests: this.#requestSampler.countsOfKid(number),
+      failed:
+        this.#requestSampler.failuresOfKid(number) ??
+        this.#scoreboard.readConnections(number)?.failed,
     }
   }
 

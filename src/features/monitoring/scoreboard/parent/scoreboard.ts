@@ -103,17 +103,22 @@ export class Scoreboard implements ParentFeature {
   }
 
   /**
-   * The totals of all kids since startup, and each live kid's request count; undefined if no kid
-   * records requests.
+   * The totals of all kids since startup, and each live kid's counts of requests and failures;
+   * undefined if no kid records requests.
    */
   readTotals() {
     const sums = new RequestTotals().add(this.#exitedTotals).addKeepAliveCloses(this.#exitedTotals)
     const countByKid = new Map<KidNumber, number>()
+    const failuresByKid = new Map<KidNumber, number>()
     for (const kid of this.#entryFileByKid.keys()) {
       const entry = this.#addEntryTo(kid, sums)
-      if (entry !== undefined) countByKid.set(kid, countResponses(entry))
+      if (entry === undefined) continue
+      countByKid.set(kid, countResponses(entry))
+      failuresByKid.set(kid, entry.failures)
     }
-    return countByKid.size > 0 || countResponses(sums) > 0 ? { sums, countByKid } : undefined
+    return countByKid.size > 0 || countResponses(sums) > 0
+      ? { sums, countByKid, failuresByKid }
+      : undefined
   }
 
   /** How all connections since startup have ended; undefined if no kid has counted them. */
