@@ -79,6 +79,7 @@ t.test('examples: each has a README, and its header comment gives a valid comman
     'kid-python',
     'kubernetes',
     'metrics',
+    'pdf',
     'program',
     'prometheus',
     'proxy-protocol',

@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { guidePages, root } from './pages.js'
 
-/** The pages of the guide for the owner of an app. The other two have tests of their own. */
+/** The pages of the guide for the owner of an app. The other three have tests of their own. */
 export const appGuidePages: readonly string[] = guidePages.filter(
-  (page) => !['docs/tcp.md', 'docs/herd.md'].includes(page),
+  (page) => !['docs/tcp.md', 'docs/herd.md', 'docs/heavy-work.md'].includes(page),
 )
 
 export interface TutorialStep {
