@@ -61,7 +61,7 @@ export const writeOverloadLine: LogLine = [
 export const slotShortageLine: LogLine = [
   'warn',
   { event: 'overload.slots_exhausted' },
-  "overload goes on: every slot is taken, but the kids' event loops are mostly idle; raise slots, the number of connections that a kid serves at once",
+  "overload goes on: every slot is taken, but the kids' event loops are mostly idle; raise slots, the number of connections that a kid serves at once, unless the work runs in threads or child processes, as with bcrypt or a browser",
 ]
 
 /** The summary of a finished overload. */

@@ -181,6 +181,9 @@ for (const [title, utilization, changes, expectedCount] of [
         Object.assign(kid, { lastStatusAt: performance.now() }, changes)
       return tickAfter(1_000)
     })
-    t.equal(lines.flat().filter((line) => line.includes('raise slots')).length, expectedCount)
+    t.equal(
+      lines.flat().filter((line) => /raise slots.*, unless .* threads/.test(line)).length,
+      expectedCount,
+    )
   })
 }
