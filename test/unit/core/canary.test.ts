@@ -119,7 +119,7 @@ test('reload check: a release that does not answer gets 10 requests, then one pe
     const candidate = responseCounts(requests, 0, { succeeded: 0 })
     const counts = {
       candidate,
-      old: responseCounts(500),
+      old: responseCounts(50 * requests),
       baselineFailureRate: 0,
       failingPath: '',
       busiestOldKid: undefined,
@@ -127,6 +127,8 @@ test('reload check: a release that does not answer gets 10 requests, then one pe
     server.dispatch({ type: 'responses', generation: 2, ...counts })
     return server.state.rollout?.canary?.needsMoreTraffic
   }
+  // The first counts set the baseline.
+  wantsTraffic(0)
   t.same([9, 10].map(wantsTraffic), [true, false])
   server.advance(1_000)
   t.same([10, 11].map(wantsTraffic), [true, false])
