@@ -172,6 +172,8 @@ export interface Slot extends ConnectionFacts {
    * short wait.
    */
   measureWaitMs(now: number): number
+  /** Whether the send buffer may be enlarged. If so, it counts until the socket has closed. */
+  claimLargeBuffer?(): boolean
 }
 
 /** Which deadlines of a drain have passed. A kid of 0.7.0 has only the first, and older ones none. */

@@ -68,7 +68,7 @@ async function start(t: Test, handler: string, flags: string[], count: number, r
     waitForResponses: (wanted: number) =>
       waitUntil(() => responseCount() >= wanted, `${wanted} responses`),
     /** The server's side of each connection, as `ss` describes it. */
-    listSockets: () => execFileSync(nsenter, [...link.near, 'ss', '-Htnim'], { encoding: 'utf8' }),
+    listSockets: () => execFileSync(nsenter, [...link.near, 'ss', '-Htnimp'], { encoding: 'utf8' }),
     /** Returns the bytes of body that each client got. */
     async resumeAndStop(input = '\r\n') {
       clients.stdin.end(`${JSON.stringify(input)}\n`)
@@ -97,11 +97,17 @@ for (const [name, handler, flags] of [
     const server = await start(t, handler, [...flags], 3)
     await server.waitForResponses(3)
     // Autotuning alone often makes just enough room, which would hide a fault.
-    const sendBuffers = [...server.listSockets().matchAll(/,tb(\d+)/g)]
-    const enlarged = sendBuffers.filter(([, bytes]) => Number(bytes) > 2 * size)
-    t.ok(enlarged.length >= 2, 'the clients that have left the slot have a larger send buffer')
+    t.ok(
+      countEnlargedBuffers(server) >= 2,
+      'the clients that have left the slot have a larger send buffer',
+    )
     t.strictSame(await server.resumeAndStop(), [size, size, size])
   })
+}
+
+function countEnlargedBuffers(server: { listSockets(): string }): number {
+  const sendBuffers = [...server.listSockets().matchAll(/,tb(\d+)/g)]
+  return sendBuffers.filter(([, bytes]) => Number(bytes) > 2 * size).length
 }
 
 /** Waits until every client has taken nothing for that long. */
@@ -147,12 +153,53 @@ test('large response: a stop waits for a client that has stalled', { skip }, asy
 
 for (const [kind, request] of Object.entries({ keepAlive, closing })) {
   test(`large response: sendTimeout cuts it in the kernel too (${kind})`, { skip }, async (t) => {
-    const server = await start(t, endsResponse, [...http, '--send-timeout', '300ms'], 1, request)
+    const handler = '(request, response) => response.end(body().toString().repeat(25))'
+    const server = await start(t, handler, [...http, '--send-timeout', '300ms'], 1, request)
     await server.waitForResponses(1)
     await waitUntil(() => server.listSockets() === '', 'the reset')
     t.strictSame(await server.resumeAndStop(), ['reset'])
   })
+
+  test(`large response: sendTimeout spares one that the kernel has (${kind})`, {
+    skip,
+  }, async (t) => {
+    const server = await start(t, endsResponse, [...http, '--send-timeout', '300ms'], 1, request)
+    await server.waitForResponses(1)
+    await waitForStall(server, 2_000)
+    t.strictSame(await server.resumeAndStop(''), [size])
+  })
 }
+
+test('large response: a stall of over 30 s ends only in a stop', {
+  skip,
+  timeout: 120_000,
+}, async (t) => {
+  const server = await start(t, '(socket) => socket.end(body())', ['--stop-timeout', '1h'], 1)
+  await server.waitForResponses(1)
+  for (const stallMs of [17_000, 34_000]) await waitForStall(server, stallMs)
+  t.match(server.listSockets(), 'pid=', 'the kid still has the socket')
+  await server.stop()
+  t.strictSame(await server.resumeAndStop(''), [size])
+})
+
+for (const [name, handler, flags] of [
+  ['a TCP handler', '(socket) => socket.end(body())', []],
+  ['a blocking handler', '(connection) => connection.write(body())', ['--blocking', 'on']],
+  ['an HTTP handler', endsResponse, http],
+] as const)
+  for (const [limit, enlargedCount] of [
+    [['--max-per-client', '2'], 2],
+    [['--max-connections', '1'], 0],
+  ] as const)
+    test(`large response: ${name} gets ${enlargedCount} large buffers with ${limit.join(' ')}`, {
+      skip,
+    }, async (t) => {
+      const server = await start(t, handler, [...flags, ...limit], enlargedCount + 1)
+      await server.waitForResponses(enlargedCount + 1)
+      await waitForStall(server, 300)
+      t.equal(countEnlargedBuffers(server), enlargedCount)
+      t.strictSame(await server.resumeAndStop(), Array(enlargedCount + 1).fill(size))
+    })
 
 test('large response: the keep-alive timeout starts when it has arrived', { skip }, async (t) => {
   const flags = [...http, '--keep-alive-timeout', '200ms']

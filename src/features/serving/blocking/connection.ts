@@ -23,7 +23,6 @@ import {
 } from '../../../system/sockets/connection-ends.js'
 import { hasUnsentOutput } from '../../../system/tcp-info.js'
 import { hasClosedWithoutInput } from '../sockets/empty-close.js'
-import { offloadOutput } from '../sockets/output-offload.js'
 import { TransferProgress } from '../sockets/transfer-progress.js'
 import { ConnectionError, ConnectionTimeout } from './errors.js'
 
@@ -68,7 +67,7 @@ export class BlockingConnection {
   /** Set by a protocol that knows that the client has more to send. @internal */
   expectsInput = false
   /** Cleared by a protocol whose `sendTimeout` ends with the write. @internal */
-  mayOffloadOutput = true
+  offloadOutput: (() => boolean) | undefined
   /** Whether any output has been passed to the kernel. @internal */
   hasWritten = false
   /** Whether the kernel resets the connection if it closes before `end()`. */
@@ -338,8 +337,7 @@ export class BlockingConnection {
       else {
         this.#throwUnlessRetriable(writtenBytes, 'writing to')
         // The lingering close would give up on a stalled client before a longer timeout.
-        const mayOffload = this.mayOffloadOutput && this.timeout <= defaultTimeoutMs
-        if (!mayOffload || !offloadOutput(this.#fd)) waitUntilWritable()
+        if (this.timeout > defaultTimeoutMs || !this.offloadOutput?.()) waitUntilWritable()
       }
     }
   }

@@ -119,7 +119,7 @@ export class ResponseOutput {
   constructor(connection: BlockingConnection, sendTimeout: number) {
     this.#connection = connection
     this.#sendTimeout = sendTimeout
-    connection.mayOffloadOutput = false
+    connection.offloadOutput = undefined
   }
 
   /**

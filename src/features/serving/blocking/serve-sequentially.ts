@@ -14,6 +14,7 @@ import { close, isClientGone, pollPeerState } from '../../../system/descriptors.
 import { formatHostPort } from '../../../system/sockets/client-name.js'
 import { enableKeepAlive } from '../../../system/sockets/keep-alive.js'
 import { closeWithLingering } from '../sockets/close-descriptor.js'
+import { offloadOutput } from '../sockets/output-offload.js'
 import { BlockingConnection } from './connection.js'
 import { ConnectionError } from './errors.js'
 
@@ -55,6 +56,7 @@ export function serveSequentially(
   return (fd, kid) => {
     if (tcpKeepAlive !== undefined) enableKeepAlive(fd, tcpKeepAlive)
     const connection = new BlockingConnection(fd, resetsOnFailure, onBlocking)
+    connection.offloadOutput = () => offloadOutput(fd, kid)
     let events: ConnectionEvents | undefined
     let hasEnded = false
     let hasSeenFin = false

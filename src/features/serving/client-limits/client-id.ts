@@ -6,6 +6,7 @@ const ipv4Count = 2n ** 32n
  * this far apart, so no two within one /13 do, and a client cannot choose whose count it shares.
  */
 const ipv6Modulus = 2n ** 52n - 47n
+const bufferModulus = 2n ** 51n - 129n
 
 /**
  * A number below 2^53 for an IPv4 address, also in its mapped form, or for the /64 of an IPv6
@@ -16,6 +17,14 @@ export function clientIdOf(address: string): bigint {
   const bits = parseIPv6(address)
   const isMapped = bits >> 32n === 0xffffn
   return isMapped ? bits % ipv4Count : ipv4Count + ((bits >> 64n) % ipv6Modulus)
+}
+
+/**
+ * The id under which a client's enlarged send buffers are counted. It is above those of all
+ * clients, and still below 2^53.
+ */
+export function bufferIdOf(clientId: bigint): bigint {
+  return ipv4Count + ipv6Modulus + (clientId % bufferModulus)
 }
 
 function parseIPv4(address: string): number {

@@ -36,8 +36,8 @@ import {
 /** How long a transfer may stand still after a handler has ended its side. */
 export const HALF_CLOSED_IDLE_MS = 30_000
 
-/** Less output fits in any send buffer, although TLS reports it as buffered for a moment. */
-const minOffloadBytes = 16_384
+/** Less output fits in a new send buffer, although TLS reports it as buffered for a moment. */
+const minOffloadBytes = 32_768
 
 /** Logs a message about a connection at debug level. */
 type LogDebug = (kid: Kid, event: LogEvent, message: string) => void
@@ -186,7 +186,7 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
   offloadResponse(): boolean {
     const { socket } = this
     if (socket.writableLength === 0 || socket.destroyed) return false
-    this.#isOffloaded ||= socket.bytesWritten >= minOffloadBytes && offloadOutput(this.fd)
+    this.#isOffloaded ||= socket.bytesWritten >= minOffloadBytes && offloadOutput(this.fd, this.kid)
     return this.#isOffloaded
   }
 
@@ -229,8 +229,8 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
    */
   get #maxLingerStallMs(): number {
     const parking = slotOf(this.kid)?.parking
-    // In the kid's own buffer, this output would have waited without such a limit.
-    if (this.#isOffloaded) return Infinity
+    // In the kid's own buffer, this output would have waited without a limit.
+    if (this.#isOffloaded) return parking?.isPastStallDeadline ? HALF_CLOSED_IDLE_MS : Infinity
     if (parking?.isPastStallDeadline) return idleAfterMs
     if (!this.belongsToApp) return HALF_CLOSED_IDLE_MS
     return parking?.isDraining && this.socket.expectsNothing ? idleAfterMs : Infinity

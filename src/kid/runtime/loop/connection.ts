@@ -82,6 +82,9 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   lastWork: Work | undefined
   /** Set by `maxPerClient`, which counts the connection until it is complete. */
   onComplete: (() => void) | undefined
+  /** Set by `maxPerClient`. Returns the function that unlocks, or undefined at the limit. */
+  lockLargeBuffer: (() => (() => void) | undefined) | undefined
+  #unlockLargeBuffer: (() => void) | undefined
   readonly #owner: ConnectionOwner
   readonly #timeouts: ConnectionTimeouts | undefined
   #phase: Phase = 'open'
@@ -277,6 +280,14 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     return this.fd !== undefined && this.isOpen && io.isNear(this.fd) ? 'local' : 'remote'
   }
 
+  claimLargeBuffer(): boolean {
+    // The free slot would be of no use, and each slow client would keep a process outside the pool.
+    if (this.#owner.settings.servesOneConnection) return false
+    if (this.lockLargeBuffer === undefined) return true
+    this.#unlockLargeBuffer ??= this.lockLargeBuffer()
+    return this.#unlockLargeBuffer !== undefined
+  }
+
   /** Implements `kid.gone`. */
   get gone(): AbortSignal {
     this.#clientGoneController ??= new AbortController()
@@ -322,6 +333,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
       return
     }
     this.#phase = 'closed'
+    this.#unlockLargeBuffer?.()
     this.#owner.openConnections.delete(this)
     // In Node.js 24, streams create a closure that V8 retains until the next major GC, along with
     // the socket and everything it references. So drop these references.

@@ -49,6 +49,7 @@ export function buildKidSettings(
     keepAliveGiven: options.keepAliveGiven,
     connectionTimeout: endsConnections ? options.connectionTimeout : undefined,
     killedAfter: endsConnections ? undefined : options.connectionTimeout,
+    servesOneConnection: options.maxConnections === 1,
     renews: options.connectionTimeout !== undefined,
     lateAfter: scaledLateAfter(options, readTimeScale()) ?? slotReservationMs,
     undumpable: options.user !== undefined,

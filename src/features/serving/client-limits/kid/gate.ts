@@ -6,7 +6,7 @@ import type { Kid } from '../../../../kid/runtime/handler/handler.js'
 import type { Connection } from '../../../../kid/runtime/loop/connection.js'
 import { isTrustedPeer, type TrustedProxies } from '../../../../options/trusted-networks.js'
 import { unmapIPv4 } from '../../../../system/sockets/client-name.js'
-import { clientIdOf } from '../client-id.js'
+import { bufferIdOf, clientIdOf } from '../client-id.js'
 import type { RefusalReason } from '../refusals.js'
 import type { ConnectionLocks } from './connection-locks.js'
 import type { RefusalPipe } from './refusal-pipe.js'
@@ -38,12 +38,19 @@ export class ClientGate {
     if (this.#allowed !== undefined && !isTrustedPeer(this.#allowed, { remoteAddress: address }))
       return this.#refuse('allowFrom', address)
     if (this.#locks === undefined || address === undefined || isProxyItself) return true
+    const clientId = clientIdOf(address)
+    connection.onComplete = this.#tryLock(kid, clientId)
+    connection.lockLargeBuffer = () => this.#tryLock(kid, bufferIdOf(clientId))
+    return connection.onComplete !== undefined || this.#refuse('maxPerClient', address)
+  }
+
+  #tryLock(kid: Kid, id: bigint): (() => void) | undefined {
     try {
-      connection.onComplete = this.#locks.acquire(clientIdOf(address))
+      return this.#locks?.acquire(id)
     } catch (error) {
       this.#logLockError(kid, error)
+      return undefined
     }
-    return connection.onComplete !== undefined || this.#refuse('maxPerClient', address)
   }
 
   #refuse(reason: RefusalReason, address: string | undefined): false {

@@ -157,8 +157,10 @@ export class ClientProgress {
       // `http()` also serves sockets that preforkd did not accept.
       const { descriptor = -1 } = socket as Partial<ConnectionSocket>
       const drop = (): void => {
-        // Otherwise the kernel would keep the output. This fails only if the client has gone.
-        if (this.#isDelivering && !socket.destroyed) resetOnClose(descriptor)
+        // The kernel may finish a whole response, but part of one is not worth its memory.
+        const isCut = this.#isDelivering && socket.writableLength > 0
+        // This fails only if the client has gone.
+        if (isCut && !socket.destroyed) resetOnClose(descriptor)
         connection.drop()
       }
       this.#sendTimer ??= startIdleTimer(trackSocketProgress(descriptor, socket), sendTimeout, drop)

@@ -2,7 +2,10 @@
 
 import { test } from 'tap'
 import { encodeHandover } from '../../../../../src/features/operations/service/system/handover-format.js'
-import { clientIdOf } from '../../../../../src/features/serving/client-limits/client-id.js'
+import {
+  bufferIdOf,
+  clientIdOf,
+} from '../../../../../src/features/serving/client-limits/client-id.js'
 import { parseRefusals } from '../../../../../src/features/serving/client-limits/refusals.js'
 import { encodeKidSettings } from '../../../../../src/protocol/kid-settings.js'
 import { countByAddress } from '../../../../../src/system/sockets/client-name.js'
@@ -56,4 +59,11 @@ test('client limits: only they raise the versions that an earlier release reject
     (limits) => encodeHandover([], 2, 1, 0, { clientLimits: limits }).env.PREFORKD_BEQUEST,
   )
   t.strictSame(handovers.map(versionOf), [1, 2])
+})
+
+test('bufferIdOf: is no id of a client, and fits in the lock file', async (t) => {
+  const ids = clients.map(([address = '']) => clientIdOf(address))
+  const all = new Set([...ids, ...ids.map(bufferIdOf)])
+  t.equal(all.size, 2 * clients.length)
+  t.ok([...all].every((id) => id < 2n ** 53n))
 })
