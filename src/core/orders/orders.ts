@@ -64,6 +64,7 @@ export function consumeStandingOrder(
   now: number,
 ): void {
   order.count -= count
+  if (kid.stage === 'up') kid.since = now
   startOrderTimeout(order, kid, now)
   resetEmptyAnswerCounts(state, getListener(state, order.listener))
 }

@@ -353,3 +353,14 @@ testScripts({
       1 fails ECONNABORTED 1; kids: busy`,
   ],
 })
+
+test("standing order: each connection restarts the kid's since", async (t) => {
+  const scenario = busyKids()
+  const kid = scenario.state.kids.get(1)
+  scenario.arriveAndTurn(20)
+  const order = Object.assign(kid?.order ?? { seq: 0 }, { count: 64 })
+  scenario.now += 3
+  scenario.receiveLine(1, `done ${kid?.activeBatches[0]?.seq} 1`)
+  scenario.receiveLine(1, `accepted ${order.seq} 1`)
+  t.match(kid, { since: scenario.now, order: { count: 63 } })
+})

@@ -55,7 +55,6 @@ export function createScheduler(rules: SchedulerRules): Scheduler {
     admittedWork: undefined,
     takesOrders: true,
     standingOrder: undefined,
-    hasDetachedInLongOrder: false,
     reservedUntil: undefined,
     isSlotOwedToBacklog: false,
     isBacklogsTurn: false,
@@ -90,7 +89,6 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
     case 'next':
       if (!scheduler.takesOrders) return [acceptAction(scheduler, event)]
       scheduler.standingOrder = event
-      scheduler.hasDetachedInLongOrder = false
       // A blocking kid handles the standing order after it has read all its commands.
       return !scheduler.rules.isSequential && isStandingOrderDue(scheduler) && canAccept(scheduler)
         ? [acceptAction(scheduler, event)]
@@ -134,9 +132,17 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
       markChanged(scheduler, connection)
       const statusActions = sendStatuses(scheduler, { type: 'detach', seq, count: 1 })
       scheduler.reportedActiveCount--
-      scheduler.hasDetachedInLongOrder = isLongOrder(scheduler, scheduler.standingOrder)
       removeConnection(scheduler, connection)
-      return [...statusActions, ...assignFreeSlots(scheduler), ...reportIfOrderDue(scheduler)]
+      // The parent now expects an answer, but the handler may go on to block.
+      const declineActions = isLongOrder(scheduler, scheduler.standingOrder)
+        ? step(scheduler, { type: 'decline' })
+        : noActions
+      return [
+        ...statusActions,
+        ...declineActions,
+        ...assignFreeSlots(scheduler),
+        ...reportIfOrderDue(scheduler),
+      ]
     }
     case 'label': {
       const { connection, text } = event
@@ -203,8 +209,7 @@ function acceptAction(scheduler: Scheduler, order: OrderCommand): Action {
 
 /** The parent cannot recall a long order, so one kid would get a whole burst of lasting connections. */
 function mustEndLongOrder(scheduler: Scheduler, order: OrderCommand): boolean {
-  const hasLastingConnection = scheduler.parkedCount > 0 || scheduler.hasDetachedInLongOrder
-  return hasLastingConnection && isLongOrder(scheduler, order)
+  return scheduler.parkedCount > 0 && isLongOrder(scheduler, order)
 }
 
 function isLongOrder({ rules }: Scheduler, order: OrderCommand | undefined): boolean {

@@ -68,8 +68,6 @@ export interface Scheduler {
   /** Whether the kid still takes orders, and the standing order for its next free slots. */
   takesOrders: boolean
   standingOrder: OrderCommand | undefined
-  /** Whether a connection was detached during the current long order. */
-  hasDetachedInLongOrder: boolean
   /** When the reservation of a slot for an order expires; undefined if there is none. */
   reservedUntil: number | undefined
   /**

@@ -301,3 +301,11 @@ for (const [fate, count, endsEarly] of [
     t.equal(kid.scheduler.standingOrder === undefined, endsEarly)
   })
 }
+
+test('a detach declines the rest of a long order at once, before the handler can block', async (t) => {
+  const kid = new SchedulerHarness()
+  kid.backlog = 100
+  kid.order(64, true)
+  kid.dispatch({ type: 'detach', connection: kid.connection('1.0') })
+  t.match(kid.take(), /detach 1 1\naccepted 1 0\n$/)
+})
