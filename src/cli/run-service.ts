@@ -67,6 +67,7 @@ export async function runService(
     ),
     ...(lastConfiguration ? checkEmptyAllowFrom(lastConfiguration) : []),
   ]
+  const typedEnv = { ...(command?.callerEnv ?? initialEnv) }
   const saveVariables = (updates: NodeJS.ProcessEnv): void => {
     if (hasRecord) updateServerRecord(initialEnv, stateName, updates)
     if (isDaemon) updateCommandRecord(initialEnv, workingDirectory() ?? '/', updates)
@@ -78,7 +79,10 @@ export async function runService(
     start: () => lastConfiguration?.start,
     upgradeEnv: command?.callerEnv,
     command,
-    onEnvironmentUpdated: saveVariables,
+    onEnvironmentUpdated: (names, updates) =>
+      saveVariables(
+        Object.fromEntries(names.map((name) => [name, updates[name] ?? typedEnv[name] ?? ''])),
+      ),
     originOf: (name) => lastConfiguration?.origins.get(name as OptionName) ?? '',
     env,
   })
@@ -105,8 +109,7 @@ export async function runService(
   service.server.once('ready', releaseFreeMemory)
   const hasRecord = recordServer(service, env, stateName)
   // The upgrade may have had --update-env.
-  if (isUpgrade(initialEnv))
-    service.server.once('ready', () => saveVariables(command?.callerEnv ?? initialEnv))
+  if (isUpgrade(initialEnv)) service.server.once('ready', () => saveVariables(typedEnv))
   if (isDaemon && !isStartedByPreforkd(initialEnv)) saveCommandAfterLateStart(service, initialEnv)
   await service.run()
   return exitCodes.stopped

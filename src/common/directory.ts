@@ -6,10 +6,17 @@
 import { existsSync, realpathSync, type Stats, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 
+/**
+ * A supervisor passes its own logical path in this variable. A server could not find that path if
+ * a deploy repoints it during the start.
+ */
+export const logicalCwdVariable = 'PREFORKD_LOGICAL_CWD'
+
 /** The working directory at startup, with symlinks resolved. */
 const initialRealCwd = currentDirectory()
 /** The same directory under the user's path, which may contain symlinks. */
-const logicalCwd = initialRealCwd === undefined ? undefined : findLogicalPath(initialRealCwd)
+const logicalCwd =
+  initialRealCwd && (process.env[logicalCwdVariable] ?? findLogicalPath(initialRealCwd))
 /** The real directory that `logicalCwd` pointed to when this process last entered it. */
 let currentRealCwd = initialRealCwd
 

@@ -1,7 +1,11 @@
 /** Supervises one of several servers: runs it as a child process and restarts it when it fails. */
 
 import type { ChildProcess } from 'node:child_process'
-import { deployedWorkingDirectory } from '../../common/directory.js'
+import {
+  deployedWorkingDirectory,
+  logicalCwdVariable,
+  symlinkedWorkingDirectory,
+} from '../../common/directory.js'
 import { exitCodes, firstLineOfError } from '../../common/errors.js'
 import type { EventLogger } from '../../common/log-events.js'
 import { newRestartBudget, recordEarlyDeath, resetBudget } from '../../core/kids/restart-budget.js'
@@ -78,7 +82,12 @@ export class ServerProcess {
     const child = startProcess(nodePath, [...process.execArgv, scriptPath, ...this.#args], {
       cwd: deployedWorkingDirectory(),
       // Each server loads the configuration file itself.
-      env: { ...originalEnvironment(), ...this.updatedVariables, [supervisedVariable]: this.name },
+      env: {
+        ...originalEnvironment(),
+        ...this.updatedVariables,
+        [supervisedVariable]: this.name,
+        [logicalCwdVariable]: symlinkedWorkingDirectory(),
+      },
       // Over the IPC channel the server reports that it is up, and notices when this process is
       // gone.
       stdio: ['inherit', 'inherit', 'inherit', 'ipc'],

@@ -36,6 +36,8 @@ export interface ReleaseStatus {
 interface SymlinkDeploy {
   readonly target: string
   readonly at: number
+  /** Nobody has deployed it: a scheduled run has followed the symlink. */
+  readonly isFollowed?: boolean
 }
 
 /** A symlink on the way to the code. Commands of other releases read these fields. */
@@ -121,7 +123,7 @@ export class Releases {
     const reason = reasonToFollowSymlink(release) ?? emptyPoolUnpinReason(state, entry, number)
     if (reason !== undefined && release.pinnedPaths.hasMovedSymlink()) {
       entry.release = pinRelease(release.options, release)
-      this.#recordDeploy(entry.release, release)
+      this.#recordDeploy(entry.release, release, release.options.schedule !== undefined)
       this.#log(
         'release.link_followed',
         `generation ${generation} follows ${release.symlinkPath} to ${entry.release.directory}: ${reason}`,
@@ -236,15 +238,16 @@ export class Releases {
     }))
   }
 
-  #recordDeploy(release: Release, replaced?: Release): void {
+  #recordDeploy(release: Release, replaced?: Release, isFollowed = false): void {
     if (release.symlinkPath === release.directory || this.#deploys.has(release)) return
     const deploys = new Map<string, SymlinkDeploy>()
     for (const path of listDirectoriesUpFrom(release.symlinkPath)) {
       const target = resolveDirectorySymlinks(path)
       const isSymlink = target !== join(resolveDirectorySymlinks(dirname(path)), basename(path))
       const earlier = replaced && this.#deploys.get(replaced)?.get(path)
+      const isDeployed = earlier?.target === target && !earlier.isFollowed
       if (isSymlink)
-        deploys.set(path, earlier?.target === target ? earlier : { target, at: Date.now() })
+        deploys.set(path, isDeployed ? earlier : { target, at: Date.now(), isFollowed })
     }
     this.#deploys.set(release, deploys)
   }

@@ -475,7 +475,7 @@ function describeRollback(release: Release, verb = 'rolled back to'): RollbackRe
   const warning =
     next === undefined
       ? ''
-      : `; ${symlinkPath} was not changed and still points to ${next}, which the next reload or restart deploys`
+      : `; ${symlinkPath} was not changed and still points to ${next}, which the next reload, upgrade or restart deploys`
   return { release: directory, message: `${verb} ${directory}${warning}` }
 }
 

@@ -1,5 +1,6 @@
 /** A daemon runs with the variables that its user has set, or the command says why not. */
 
+import { rmSync, symlinkSync } from 'node:fs'
 import { test } from 'tap'
 import { Account } from './account.js'
 import {
@@ -54,6 +55,27 @@ test('--update-env: only a success rewrites the NODE_ENV of start NAME and start
   t.equal(await fetchReport(account), 'production,,,false')
   await upgradeServer(account, ['--update-env'], withNodeEnv('staging'))
   t.match(await account.output(['startup']), 'NODE_ENV=staging')
+  await stopServers(account)
+})
+
+test('--update-env: the saved NODE_ENV follows a rollback, and the next reload', async (t) => {
+  const account = new Account(t)
+  for (const release of [1, 2]) account.write(`${release}/server.js`, reportingApp('env.NODE_ENV'))
+  symlinkSync('1', account.path('current'))
+  await account.output([...serverFlags, 'current/server.js'], withNodeEnv('production'))
+  rmSync(account.path('current'))
+  symlinkSync('2', account.path('current'))
+  await account.output(update, withNodeEnv('staging'))
+  for (const [command, value] of [
+    ['rollback', 'production'],
+    ['rollback', 'staging'],
+    ['rollback', 'production'],
+    ['reload', 'staging'],
+  ] as const) {
+    await account.output([command])
+    t.equal(await fetchReport(account), value, command)
+    t.match(await account.output(['startup']), `NODE_ENV=${value}`, command)
+  }
   await stopServers(account)
 })
 

@@ -117,6 +117,43 @@ test('server list: rollback skips a server that missed the release, or has no ca
   await stopAll(account)
 })
 
+test('server list: a scheduled run that follows the symlink does not misdirect a rollback', async (t) => {
+  const account = new Account(t)
+  for (const release of [1, 2]) {
+    account.write(`releases/${release}/web.js`, appSource)
+    account.write(`releases/${release}/job.js`, `console.log('ran in ${release}')`)
+    account.write(`releases/${release}/${file}`, [
+      { name: 'web', app: 'web.js', kids: 1 },
+      { name: 'cron', app: 'job.js', listen: 'off', schedule: '* * * * * *' },
+    ])
+  }
+  await account.output(['-d'], linkRelease(account, 1))
+  await account.output(['reload', '--force'], linkRelease(account, 2))
+  await waitUntil(() => account.readLog('cron').includes('ran in 2'), 'a run of release 2')
+  linkRelease(account, 1)
+  await waitUntil(() => /ran in 2.*ran in 1/s.test(account.readLog('cron')), 'a run of release 1')
+  t.match((await account.run(['rollback'])).stdout, /^web: rolled back to \S*releases\/1/m)
+  t.notMatch(await account.output(['status', '--json']), /"current":"[^"]*releases\/2/)
+  await stopAll(account)
+})
+
+test('server list: a server follows a symlink that was switched during its start', async (t) => {
+  const account = new Account(t, {
+    // Runs before any code of the server's parent.
+    'deploy.cjs': `if (process.env.PREFORKD_SUPERVISED)
+      require('node:child_process').execSync('ln -sfn releases/2 current', { cwd: __dirname })`,
+  })
+  for (const release of [1, 2]) {
+    account.write(`releases/${release}/web.js`, appSource)
+    account.write(`releases/${release}/${file}`, [{ name: 'web', app: 'web.js', kids: 1 }])
+  }
+  const flags = ['--require', account.path('deploy.cjs')]
+  await account.output(['-d'], { ...linkRelease(account, 1), flags })
+  await account.output(['reload', 'web'])
+  t.match(await account.output(['status', 'web', '--json']), /"current":"[^"]*releases\/2/)
+  await stopAll(account)
+})
+
 test('server list: exit code 125 starts no kid or server, and status --json shows that', async (t) => {
   const account = new Account(t, {
     'job.js': jobSource,

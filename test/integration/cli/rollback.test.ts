@@ -36,7 +36,7 @@ test('rollback: restores the previous code and settings, and loses no request', 
   await waitUntil(() => answers.length > 0, 'an answer')
   t.match(
     await runForStdout(t, ['rollback', '--control', site.path('control')]),
-    `rolled back to ${one}; ${site.current} was not changed and still points to ${two}, which the next reload or restart deploys`,
+    `rolled back to ${one}; ${site.current} was not changed and still points to ${two}, which the next reload, upgrade or restart deploys`,
   )
   const before = answers.length
   await waitUntil(() => answers.length > before + 5, 'more answers')

@@ -1,5 +1,6 @@
 /** A server's side of the link to the multi-server supervisor that started it. */
 
+import { logicalCwdVariable } from '../../../common/directory.js'
 import { exitCodes, KidStopError, type PreforkdError } from '../../../common/errors.js'
 import { isUpgrade } from './system/handover-variable.js'
 
@@ -43,6 +44,7 @@ export function connectToSupervisor(
 ): (result?: StartResult) => void {
   const isSupervised = env[supervisedVariable] !== undefined
   delete env[supervisedVariable]
+  delete env[logicalCwdVariable]
   if (!isSupervised || process.send === undefined) return () => {}
   if (process.connected) process.once('disconnect', onOrphaned)
   else onOrphaned()

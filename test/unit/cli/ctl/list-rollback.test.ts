@@ -6,10 +6,17 @@ import {
   type RollbackCandidate,
 } from '../../../../src/cli/ctl/list-rollback.js'
 
-/** `history` has the current and the previous release. `b2` is release b, deployed at time 2. */
+/**
+ * `history` has the current and the previous release. `b2` is release b, deployed at time 2.
+ * A scheduled run has only followed the symlink to `b2?`.
+ */
 function server(name: string, history: string, path = '/current'): RollbackCandidate {
   const [current = '', previous] = history.split(' ')
-  const parse = (text: string) => ({ target: text.slice(0, 1), at: Number(text.slice(1)) })
+  const parse = (text: string) => ({
+    target: text.slice(0, 1),
+    at: Number(text[1]),
+    isFollowed: text.endsWith('?'),
+  })
   return {
     name,
     symlinks: [{ path, current: parse(current), previous: previous ? parse(previous) : undefined }],
@@ -27,6 +34,9 @@ const rows: [situation: string, servers: RollbackCandidate[], skipped: string[]]
   ['one was rolled back by name', [server('web', 'b2 c3'), mail], ['web']],
   ['one returned by a reload', [web, server('mail', 'b4 c3')], ['web']],
   ['two directories take turns', [web, server('mail', 'a3 b2')], ['web']],
+  ['a job has followed the symlink back', [web, server('job', 'a3? b1?')], ['job']],
+  ['a job followed it before the deploy', [web, server('job', 'b1? a0')], []],
+  ['nothing was deployed', [server('job', 'a3? b1?')], []],
   ['different symlinks', [web, server('mail', 'c3 b2', '/other')], []],
   ['no symlink is reported', [{ name: 'web', symlinks: [] }, mail], []],
   ['a canary', [{ ...web, trial: 'canary' }, mail], ['mail']],

@@ -276,7 +276,7 @@ test('rollback: restores the previous release, and warns that the symlink still 
   t.equal(site.newestRelease(), 'a')
   t.equal(
     site.shorten(message),
-    'rolled back to a; current was not changed and still points to b, which the next reload or restart deploys',
+    'rolled back to a; current was not changed and still points to b, which the next reload, upgrade or restart deploys',
   )
   t.equal(server.state, 'running')
 })
