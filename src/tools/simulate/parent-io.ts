@@ -5,6 +5,7 @@ import { type DescriptorOps, KidPipes } from '../../parent/kids/kid-pipes.js'
 import type { KidEvents, KidProcess } from '../../parent/kids/kid-process.js'
 import type { ParentIo, SpawnRequest } from '../../parent/loop/parent-io.js'
 import type { ShedResult } from '../../parent/loop/shedding.js'
+import { MAX_CONNECTION_COUNT } from '../../protocol/limits.js'
 import { negatedErrno } from '../../system/errno.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { ConnectionOutcome, SimulatedClient } from './client.js'
@@ -142,7 +143,9 @@ export class SimulatedParentIo implements ParentIo, DescriptorOps {
   }
 
   shed({ fd }: Listener, maxCount: number): ShedResult {
-    return { count: this.#dropBacklog(fd, 'shed', maxCount) }
+    // A stop empties a backlog of unknown length this way, to count its clients.
+    const fate = maxCount === MAX_CONNECTION_COUNT ? 'abandoned' : 'shed'
+    return { count: this.#dropBacklog(fd, fate, maxCount) }
   }
 
   shutListener(): void {}

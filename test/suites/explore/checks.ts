@@ -132,6 +132,8 @@ export class Checks {
   /** Runs a step of the core, and checks the affected kid or, in thorough mode, everything. */
   readonly step = (state: State, event: Event, now: number): Effect[] => {
     const before = this.#isThorough ? cloneState(state) : undefined
+    // A kill clears the ping.
+    const pingedAt = event.type === 'stopped' ? state.kids.get(event.kid)?.ping?.sentAt : undefined
     const effects = this.#coreStep(state, event, now)
     if (before !== undefined) {
       this.faults.push(
@@ -146,7 +148,7 @@ export class Checks {
     if (event.type === 'turn') this.#turnCount++
     if (event.type === 'unsent' && event.seq !== undefined) this.#orderCount--
     for (const effect of effects) {
-      if (effect.type === 'kill') this.#checkKill(effect, state)
+      if (effect.type === 'kill') this.#checkKill(effect, state, pingedAt ?? now)
       if (effect.type === 'order') this.#orderCount++
     }
     if (this.#isTraced) this.#addToTrace(event, effects, now)
@@ -331,7 +333,7 @@ export class Checks {
     )
   }
 
-  #checkKill(effect: Extract<Effect, { type: 'kill' }>, state: State): void {
+  #checkKill(effect: Extract<Effect, { type: 'kill' }>, state: State, pingedAt: number): void {
     const { kids, processes, now } = this.server as SimulatedServer
     const kid = kids.get(effect.kid)
     if (kid === undefined || !kid.isAlive || this.#misbehavingKids.has(kid.number)) return
@@ -351,13 +353,19 @@ export class Checks {
       !process.isStopped &&
       process.queuedAt < Math.min(now - oneTurnMs, orderedAt + answerTimeoutMs(settings))
     const servesSeveral = settings.slots > 1
+    // A stopped kid is also killed for an unanswered ping, if no other kid can take the clients.
+    const isStoppedTooLong =
+      process.isStopped &&
+      now - pingedAt >= answerTimeoutMs(settings) &&
+      now - (state.overload.unattendedSince ?? now) >= answerTimeoutMs(settings) / 2
     const isJustified = {
       // The kid has had no full event loop turn since the order was written, or it read half of the
       // order and then blocked.
       'accept timeout':
-        !isStarved &&
-        (process.previousTurnAt <= orderedAt + oneTurnMs || kid.io.commandPipe.isMidLine) &&
-        now - orderedAt >= answerTimeoutMs(settings),
+        isStoppedTooLong ||
+        (!isStarved &&
+          (process.previousTurnAt <= orderedAt + oneTurnMs || kid.io.commandPipe.isMidLine) &&
+          now - orderedAt >= answerTimeoutMs(settings)),
       'ready timeout': !kid.isUp,
       // The connection may have ended without the kid being able to report it.
       'connection timeout':
