@@ -52,7 +52,7 @@ export type Event =
    * waitpid() reported the kid's exit, and its status pipe is drained. Also sent if the spawn
    * failed. `ending` is the result of `classifyEnding`.
    */
-  | { type: 'reaped'; kid: KidNumber; ending: KidEnding }
+  | { type: 'reaped'; kid: KidNumber; ending: KidEnding; runningRequestCount?: number | undefined }
   /** Precedes `reaped` if the kid has finished and `autoRestart` is `off` or `always`. */
   | { type: 'succeeded'; kid: KidNumber }
   /**

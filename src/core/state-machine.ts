@@ -92,9 +92,9 @@ const eventHandlers: {
     if (kid !== undefined) setKidInspected(step, kid, on)
   },
   succeeded: (step, { kid }) => onCleanExit(step, getKid(step.state, kid)),
-  reaped(step, { kid: number, ending }) {
+  reaped(step, { kid: number, ending, runningRequestCount }) {
     const kid = getKid(step.state, number)
-    removeDeadKid(step, kid, ending)
+    removeDeadKid(step, kid, ending, runningRequestCount)
     recordExitInStop(step, kid, ending)
     updateCanaryOnKidExit(step, kid, ending)
     if (!hasBeenUp(kid) && !isClusterWorker(kid)) failReload(step, kid)

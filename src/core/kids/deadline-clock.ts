@@ -74,6 +74,8 @@ export function compensateForSuspend(state: State, now: number): void {
   if (now - Math.min(state.nextTurnAt, state.nextBlockedCheckAt) < suspendThresholdMs) return
   const { lastStepAt, wokeAt } = state
   state.wokeAt = now
+  // The kids may be continued a moment after the parent, and clients have waited for it too.
+  state.overload.unattendedSince = undefined
   const suspendedMs =
     (now - lastStepAt) * (lastStepAt - wokeAt < suspendThresholdMs ? 1 - minClockRate : 1)
   state.shutdown.stopBy += suspendedMs

@@ -143,7 +143,12 @@ export function drainAllKids(step: Step): void {
 }
 
 /** Removes a reaped kid whose last status lines have been read, and counts its lost connections. */
-export function removeDeadKid(step: Step, kid: Kid, ending: KidEnding): void {
+export function removeDeadKid(
+  step: Step,
+  kid: Kid,
+  ending: KidEnding,
+  runningRequestCount = 0,
+): void {
   const { state, effects } = step
   const { counters } = state
   const unansweredCount = countUnansweredByKid(kid)
@@ -155,8 +160,9 @@ export function removeDeadKid(step: Step, kid: Kid, ending: KidEnding): void {
   counters.unanswered += unansweredCount
   const lostCount = kid.held + kid.parked + kid.detached
   counters.lost += lostCount
-  // A queued request is on a parked connection, but its client is not idle.
-  const idleCount = Math.max(0, kid.parked - kid.queued)
+  // A connection still counts as parked if its request waits, or has not been reported yet.
+  const unreportedCount = Math.max(0, runningRequestCount - kid.held)
+  const idleCount = Math.max(0, kid.parked - Math.max(kid.queued, kid.waiting) - unreportedCount)
   counters.lostIdle += idleCount
   if (lostCount + unansweredCount > 0) {
     const label = kid.activeBatches.map((hold) => hold.label).find((text) => text !== '') ?? ''

@@ -11,7 +11,7 @@ import { MAX_CONNECTION_COUNT } from '../../protocol/limits.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { KidEvents, KidExit, KidProcess } from '../kids/kid-process.js'
 import type { KidIdentifiers } from '../kids/spawn/kid-spec.js'
-import type { LoadReader } from './features.js'
+import type { KidActivity, LoadReader } from './features.js'
 import { LingeringClose } from './lingering-close.js'
 import type { ParentEvents } from './parent-events.js'
 import type { ParentIo, SpawnRequest } from './parent-io.js'
@@ -35,6 +35,11 @@ export abstract class ActionsHost {
   abstract dispatch(event: Event): void
   /** Schedules a turn of the core in the current event loop iteration. */
   abstract requestTurn(): void
+
+  /** What the features know about a kid's current work. */
+  getKidActivity(_kid: KidNumber): KidActivity {
+    return {}
+  }
 
   /** Called just before a kid is killed. */
   beforeKill(_kid: KidNumber): void {}
@@ -302,7 +307,8 @@ export class ActionExecutor {
       })
       this.outputFlushed = this.outputFlushed.then(() => flushed)
     }
-    this.#parent.dispatch({ type: 'reaped', kid: number, ending })
+    const { runningRequestCount } = this.#parent.getKidActivity(number)
+    this.#parent.dispatch({ type: 'reaped', kid: number, ending, runningRequestCount })
   }
 
   #listenerOf(number: ListenerNumber): Listener {

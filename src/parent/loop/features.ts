@@ -76,6 +76,8 @@ export interface KidActivity {
   readonly label?: string
   /** The individual tasks behind `label`. */
   readonly tasks?: readonly KidTask[]
+  /** Includes the requests that `tasks` has no room for. */
+  readonly runningRequestCount?: number
   /** The JavaScript stack, innermost frame first. */
   readonly stack?: readonly string[]
   /** The stack as a phrase that completes "it was". */

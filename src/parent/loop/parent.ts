@@ -216,8 +216,7 @@ export class Parent extends AcceptLoop implements ParentView {
     this.actions.withListenerUnwatched(listener, callback)
   }
 
-  /** What the features know about a kid's current work. */
-  getKidActivity(kid: KidNumber): KidActivity {
+  override getKidActivity(kid: KidNumber): KidActivity {
     return Object.assign({}, ...this.#features.hooks.map((each) => each.getKidActivity?.(kid)))
   }
 

@@ -87,8 +87,7 @@ withServer(
     maxOrders: 1,
     logs: [
       /^kid 1 ended by SIGSEGV, at: GET \/wait\/long, GET \/die\/SIGSEGV$/,
-      // A request that arrives after its connection was parked may count as idle (a known issue).
-      /^kid 1 died: 2 connections lost(, [12] of them idle)?, at: GET \/wait\/long, GET \/die\/SIGSEGV$/,
+      /^kid 1 died: 2 connections lost, at: GET \/wait\/long, GET \/die\/SIGSEGV$/,
     ],
   }),
   async (t, served) => {
@@ -98,6 +97,27 @@ withServer(
     await waitingRequest
     const { label } = await served.event('lost')
     t.equal(label, 'GET /wait/long, GET /die/SIGSEGV')
+  },
+)
+
+withServer(
+  'a crash counts only the connections without a request as idle',
+  () => ({
+    ...app,
+    slots: 20,
+    keepAliveTimeout: '1h',
+    logs: [/^kid 1 ended by SIGKILL/, /^kid 1 died: 16 connections lost, 2 of them idle/],
+  }),
+  async (t, served) => {
+    const connections = Array.from({ length: 16 }, () => new Connection(served))
+    for (const each of connections) await each.request()
+    await served.until(() => served.server.status().kids[0]?.parked === 16)
+    // More than the scoreboard lists.
+    const requests = connections.slice(3).map((each) => each.request('/wait/long'))
+    await served.until(() => served.server.status().kids[0]?.parked === 3)
+    await connections[0]?.request('/die/SIGKILL')
+    await Promise.all([...requests, ...connections.map(({ closed }) => closed)])
+    t.match(await served.event('lost'), { lost: 16, idle: 2 })
   },
 )
 

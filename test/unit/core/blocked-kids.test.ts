@@ -182,6 +182,14 @@ for (const [kind, pool] of Object.entries({ one: oneSlot, several: severalSlots 
   })
 }
 
+test('stopped kid: is not killed for the time in which the parent was stopped too', async (t) => {
+  const scenario = Scenario.ready(oneSlot, ' pings')
+  scenario.advanceSeconds(15, 1, 2)
+  scenario.arriveAndTurn()
+  scenario.now += 60_000
+  t.strictSame(describeKills(scenario.dispatch({ type: 'stopped', kid: 1, bySignal: true })), [])
+})
+
 test('stopped kid: is not killed while another kid takes the clients', async (t) => {
   const scenario = Scenario.ready(severalSlots, ' pings')
   scenario.advanceSeconds(15, 1)

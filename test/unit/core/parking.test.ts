@@ -159,12 +159,12 @@ testScripts({
       1 parks 1; 1 parks 2; 1 parks 3; 1 says waiting 3; kids: idle; 1 says resume 1 1; kids: busy;
       1 says done 0 1: done 1 1; 1 says cut 0 1: cut 1 1; kids: busy`,
   ],
-  'kid death: parked connections count as lost and idle': [
+  'kid death: a parked connection is lost, but not idle if its request waits': [
     { startKids: 1, maxKids: 1, slots: 2 },
     `
       1 parks 1; 1 parks 2; 1 says waiting 1; 1 says resume 1 1; 1 says label 1 GET /;
       come 1: unwatch, order 1 x 1; 1 dies: lost 2 and 1 of 1, gone 1;
-      count accepted lost lostIdle unanswered: 2, 2, 1, 1; kids`,
+      count accepted lost lostIdle unanswered: 2, 2, 0, 1; kids`,
   ],
   'kid death: a killed kid keeps its parked connections until it is reaped': [
     { startKids: 1, maxKids: 1 },

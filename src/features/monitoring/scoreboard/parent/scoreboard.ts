@@ -85,7 +85,10 @@ export class Scoreboard implements ParentFeature {
 
   getKidActivity(kid: KidNumber): KidActivity | undefined {
     const entry = this.readEntry(kid)
-    return entry && describeRunningRequests(entry, readClockStepMs())
+    if (entry === undefined) return undefined
+    const { received = 0 } = this.#readOutcomes(kid) ?? {}
+    const runningRequestCount = Math.max(0, received - countResponses(entry))
+    return { ...describeRunningRequests(entry, readClockStepMs()), runningRequestCount }
   }
 
   onEvent(event: ReportedEffect): void {
