@@ -123,7 +123,7 @@ export function logUnansweredWrites(log: EventLogger, pending: readonly PendingI
 export function logResponsesLeftToKernel(log: EventLogger, responses: number): void {
   log.info(
     { event: 'preforkd.shutdown.left_to_kernel', responses },
-    `left to the kernel: ${pluralize(responses, 'finished response')} for slow clients; a client gets the rest unless it sends more data`,
+    `left to the kernel: ${pluralize(responses, 'finished response')} for slow clients; a client gets the rest unless it sends more data, or this container ends`,
   )
 }
 

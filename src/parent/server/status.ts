@@ -114,7 +114,10 @@ export interface ServerStatus {
   readonly listeners: readonly ListenerStatus[]
   /** Totals since the start. Invariant: `accepted = done + cut + skipped + held + lost`. */
   readonly counters: StatusCounters
-  /** The total milliseconds in which connections were waiting and all kids were busy. */
+  /**
+   * The total milliseconds in which connections were waiting and all kids were busy. With many
+   * short connections, standing orders make it rise at moderate load too.
+   */
   readonly overloadedFor: number
   /** Whether clients are giving up, so that kids serve the newest request first. */
   readonly newestFirst: boolean
