@@ -220,12 +220,15 @@ export class ServerLifecycle {
       await this.#close(error as Error)
       throw error
     }
-    if (this.state === 'stopped') return
+    if (this.state === 'stopped') {
+      if (this.#failure !== undefined) handover?.discard(this.#failure.message)
+      return
+    }
     this.#hasStarted = true
     this.#advanceStage('serving')
     if (isStopping(this.state)) {
       // A stop began during the start. The kids only serve the backlog, so do not report readiness.
-      handover?.discard('the new parent was told to stop')
+      handover?.discard(this.#failure?.message ?? 'the new parent was told to stop')
       return
     }
     handover?.confirmTakeover()

@@ -66,6 +66,14 @@ test('app that listens itself', async (t) => {
       ['--ready-timeout', '8s'],
       timedOut,
     ],
+    [
+      'misses readyTimeout',
+      'upgrade',
+      listensEarly,
+      keepsTrying,
+      ['--ready-timeout', '8s', '--upgrade', 'on'],
+      timedOut,
+    ],
     ['gives up', 'reload', listensEarly, givesUp, [], exited],
     ['gives up', 'upgrade', listensEarly, givesUp, ['--upgrade', 'on'], exited],
     ['follows a synchronous listen()', 'reload', 'listen()', givesUp, [], exited],
@@ -87,6 +95,12 @@ test('app that listens itself', async (t) => {
     ['with --force', listensEarly, ['reload', '--force'], undefined],
     ['under --single', listensEarly, ['reload'], ['--single']],
     ['under --single', listensEarly, ['upgrade'], ['--single', '--upgrade', 'on']],
+    [
+      'if a metrics server has listened first',
+      afterRequest('listen(port + 1, () => {}); listen()'),
+      ['reload'],
+      undefined,
+    ],
     ['after a late metrics server', metrics, ['reload'], undefined],
     ['after a second port beside PORT', afterRequest('listen(port + 1)'), ['reload'], undefined],
   ] as const)

@@ -134,10 +134,12 @@ export class AppReadiness {
     const describeTimeout = () =>
       `${path} has not called listen() after ${Math.round(performance.now() / 1_000)} s${mustListenHint}`
     // Only the parent can enforce `readyTimeout`, which it extends on a busy machine.
-    const hasReadyTimeout = this.#kid.startupInfo.settings.given.includes('readyTimeout')
+    const { given, readyTimeout } = this.#kid.startupInfo.settings
+    const hasReadyTimeout = given.includes('readyTimeout')
     if (hasReadyTimeout)
       this.#kid.handleDependencies.signal.addEventListener('abort', () => {
-        if (this.isAwaitingListen && !this.#kid.drain.isStopping)
+        // The parent's clock has started earlier. An abort long before that is a stop.
+        if (this.isAwaitingListen && performance.now() > readyTimeout - exportReserveMs)
           process.stderr.write(`${startFailurePrefix}${describeTimeout()}\n`)
       })
     const end = await this.#waitForListen(

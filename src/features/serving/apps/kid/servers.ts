@@ -81,6 +81,8 @@ export class ServerInterceptor {
   /** The entries that `listenForExport()` has made, each with the export that it serves. */
   readonly #exportByEntry = new Map<ListeningServer, unknown>()
   #hasServedExport = false
+  /** The first server on which the app has called `listen()` after that. */
+  #firstLateServer: Server | undefined
   /** Set once the entry file has exported an app. */
   #isServerOfExport: ((server: Server) => boolean) | undefined
 
@@ -176,6 +178,7 @@ export class ServerInterceptor {
     if (server.listening || this.#listensAwaitingDns.has(server)) return false
     this.#hasServedExport = true
     server.listen(options)
+    this.#firstLateServer = undefined
     const entry = this.#listeningServers.get(server)
     if (entry !== undefined) this.#exportByEntry.set(entry, exported)
     return true
@@ -227,6 +230,7 @@ export class ServerInterceptor {
   #stopExportIfReplaced(server: Server, args: readonly unknown[]): void {
     const request = parseListenArguments(args)
     if (request === undefined) return
+    this.#firstLateServer ??= server
     const isReplaced = [...this.#exportByEntry].some(
       ([entry, exported]) =>
         entry.server === server ||
@@ -236,7 +240,12 @@ export class ServerInterceptor {
     )
     if (!isReplaced) return
     for (const entry of [...this.#exportByEntry.keys()]) this.#releaseListeners(entry, false)
-    this.#events.onExportSuperseded?.()
+    this.#reportExportSuperseded(server)
+  }
+
+  /** If a metrics server came first, the next kid needs its export to hold the app's port. */
+  #reportExportSuperseded(server: Server): void {
+    if (server === this.#firstLateServer) this.#events.onExportSuperseded?.()
   }
 
   #reportIfExportedApp(entry: ListeningServer): void {
@@ -244,7 +253,7 @@ export class ServerInterceptor {
     if (this.#exportByEntry.has(entry) || !this.#isServerOfExport?.(server)) return
     // A slower kid would serve its export there without TLS.
     if (isTlsServer(server) && !this.#hasServedExport) return
-    if ([...this.#exportByEntry.keys()].some(isOnDefaultPort)) this.#events.onExportSuperseded?.()
+    if ([...this.#exportByEntry.keys()].some(isOnDefaultPort)) this.#reportExportSuperseded(server)
     const lost = listeners.flatMap(
       ({ number }) => this.#listenerClaims.reportAppListener?.(number) ?? [],
     )

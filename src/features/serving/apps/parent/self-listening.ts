@@ -3,11 +3,14 @@
  * listen, it probably cannot reach its database, so its export must not replace them.
  */
 
+import { KidError } from '../../../../common/errors.js'
 import type { ReportedEffect } from '../../../../core/events.js'
+import type { KidNumber } from '../../../../core/id-types.js'
 import type { KidResource } from '../../../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../../../parent/kids/spawn/kid-spec.js'
 import type { Handover, ParentFeature, ReloadKind } from '../../../../parent/loop/features.js'
 import type { ServerView } from '../../../../parent/server/server-view.js'
+import { mustListenHint } from '../../../../protocol/kid-settings.js'
 
 export class SelfListeningReleases implements ParentFeature {
   readonly #server: ServerView
@@ -33,6 +36,20 @@ export class SelfListeningReleases implements ParentFeature {
 
   onReady(): void {
     this.#isServedByOldParent = false
+  }
+
+  /** An upgrade fails at once, because each further attempt could block deploys for a minute. */
+  onKidExit(kid: KidNumber): void {
+    const { parent } = this.#server
+    if (!this.#isServedByOldParent || parent === undefined || parent.state.pool.hasEverBeenUp)
+      return
+    const output = parent.processOf(kid)?.output
+    setImmediate(async () => {
+      await parent.outputFlushed
+      const { message = '' } = output?.lastError ?? {}
+      if (this.#isServedByOldParent && message.includes(mustListenHint))
+        this.#server.stopWithError(new KidError(`no kid can start: ${message}`))
+    })
   }
 
   beforeReload(kind: ReloadKind): void {
