@@ -21,7 +21,7 @@ export function renderReport([run, ...rest]: readonly [RunLine, ...ResultLine[]]
   const body = [
     renderElement('h1', {}, 'Thundering herd: who wakes for a connection'),
     renderMachineInfo(run),
-    renderVerdict(buildVerdict(rest)),
+    renderVerdict(buildVerdict([run, ...rest])),
     renderIncompleteWarning(run, rest),
     ...buildPlots(rest).map((group) => renderPlotGroup(group, cells)),
     renderElement('h2', {}, 'Figures'),

@@ -24,7 +24,7 @@ export interface Verdict {
 
 interface Finding {
   readonly herd: 'yes' | 'partly' | 'no' | 'unknown'
-  /** The measurements with the most idle kids. */
+  /** The measurements at the compared pool size. */
   readonly cell: MeasurementGroup
 }
 
@@ -48,19 +48,23 @@ export function buildVerdict(lines: readonly ResultLine[]): Verdict {
   const cells = groupMeasurements(
     lines.filter((line) => line.type === 'measurement' && line.connections > 0),
   )
-  const findings = ['server', 'lab']
-    .flatMap((kind) => strategies.filter((strategy) => strategy.kind === kind))
-    .flatMap(({ name }) => {
-      const ownCells = cells.filter(({ strategy }) => strategy === name)
-      return classifySweep(ownCells, isBusy) ?? classifyTrickle(ownCells, isBusy) ?? []
-    })
-  if (findings.length === 0) {
+  const findings = selectAtCommonSize(cells, (kids) =>
+    ['server', 'lab']
+      .flatMap((kind) => strategies.filter((strategy) => strategy.kind === kind))
+      .flatMap(({ name }) => {
+        const ownCells = cells.filter((cell) => cell.strategy === name && cell.kids <= kids)
+        const candidates = [classifySweep(ownCells, isBusy), classifyTrickle(ownCells, isBusy)]
+        return candidates.find((finding) => finding?.cell.kids === kids) ?? []
+      }),
+  )
+  const subject = findings.find(({ cell }) => cell.strategy === 'preforkd') ?? findings[0]
+  if (subject === undefined) {
     const caption = `This run is too small for a verdict: it requires trickle or sweep with ${minKids} kids or more.`
     return { caption, rows: [], warning }
   }
   const isCold = lines.some((line) => line.type === 'run' && line.options.quick)
   const columns = [...countColumns, ...(isBusy ? [] : buildTimeColumns(cells, isCold))]
-  const caption = 'Verdict: what one connection costs while all kids are idle.'
+  const caption = describeComparison(subject, findings)
   return {
     caption: isCold && !isBusy ? `${caption} ${coldCpuNote}` : caption,
     rows: [
@@ -69,6 +73,26 @@ export function buildVerdict(lines: readonly ResultLine[]): Verdict {
     ],
     warning,
   }
+}
+
+/** The rows of the largest pool size that has the most rows. A run may end at unequal sizes. */
+function selectAtCommonSize<Row>(
+  cells: readonly MeasurementGroup[],
+  rowsAt: (kids: number) => Row[],
+): Row[] {
+  const sizes = [...new Set(cells.map(({ kids }) => kids))].sort((a, b) => b - a)
+  return sizes.map(rowsAt).sort((a, b) => b.length - a.length)[0] ?? []
+}
+
+/** Compares with the costliest other strategy. Servers and the lab's kids are not comparable. */
+function describeComparison(subject: Finding, findings: readonly Finding[]): string {
+  const switchesOf = ({ cell }: Finding) => medianOf(cell, commonMetrics.switches)
+  const nameOf = ({ cell, herd }: Finding) => `${cell.strategy}${herd === 'yes' ? ' (a herd)' : ''}`
+  const [other] = findings
+    .filter((each) => each !== subject && each.cell.kind === subject.cell.kind)
+    .sort((a, b) => switchesOf(b) - switchesOf(a))
+  const comparison = other ? `, and ${switchesOf(other).toFixed(1)} with ${nameOf(other)}` : ''
+  return `Verdict: with ${subject.cell.kids} idle kids, a connection costs ${switchesOf(subject).toFixed(1)} context switches with ${nameOf(subject)}${comparison}.`
 }
 
 /** Formats the verdict in 80 columns. */
@@ -95,12 +119,14 @@ function buildTimeColumns(cells: readonly MeasurementGroup[], isCold: boolean): 
     const summary = cell && summarizeMetric(cell, metric)
     return summary ? formatMicroseconds(summary.median) : '-'
   }
-  const stalls = cells.filter(({ shape }) => shape === 'stall')
+  const stalls = selectAtCommonSize(cells, (size) =>
+    cells.filter(({ shape, kids }) => shape === 'stall' && kids === size),
+  )
   const stallColumn: Column<Finding> = {
     title: 'stall p99',
     text: ({ cell }) =>
       formatTime(
-        stalls.filter(({ strategy }) => strategy === cell.strategy).at(-1),
+        stalls.find(({ strategy }) => strategy === cell.strategy),
         commonMetrics.p99,
       ),
   }

@@ -362,3 +362,24 @@ t.test('herd report: reads a results file and writes the report next to it', asy
   )
   await t.rejects(runViewCommand({ subcommand: 'report', file: directory }), UsageError)
 })
+
+t.test('herd report: a run that ended at unequal sizes is compared at equal ones', async (t) => {
+  const [run, ...all] = sampleRun()
+  t.match(buildVerdict(all).caption, 'with 64 idle kids')
+  const lines = all.filter(
+    (line) => line.type === 'measurement' && (line.strategy !== 'cluster-none' || line.kids <= 8),
+  )
+  const { caption, rows } = buildVerdict(lines)
+  t.strictSame(
+    rows.slice(1).map(([, , kids]) => kids),
+    buildVerdict(all)
+      .rows.slice(1)
+      .map(() => '8'),
+  )
+  t.match(
+    caption,
+    /^Verdict: with 8 idle kids, .* with preforkd, and [\d.]+ with cluster-none \(a herd\)\.$/,
+  )
+  const { text } = parseReport([run, ...lines])
+  t.match(text, caption)
+})
