@@ -28,9 +28,13 @@ export function openEntryStub(kidFd: number): number | undefined {
   const bundle = fdPath(kidFd + 1)
   // The bundle finds its addon through `__filename`. But stack frames must not name a descriptor that
   // is reused: source-map-support reads the file of each frame, which could then be /dev/urandom.
+  // jiti gives the stub an imitation of `module`. The bundle is then not the main module, and does
+  // not start by itself.
   const source = `const fs = require('node:fs')
 const code = "__filename = '${bundle}';" + fs.readFileSync('${bundle}', 'utf8')
-module._compile(code, ${JSON.stringify(distFilePath('kid.cjs'))})
+const kid = module._compile ? module : new (require('node:module').Module)('kid')
+kid._compile(code, ${JSON.stringify(distFilePath('kid.cjs'))})
+if (kid !== module) kid.exports.main()
 fs.closeSync(${kidFd})
 `
   const fd = openMemoryFile()
