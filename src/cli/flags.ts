@@ -7,6 +7,7 @@ import { UsageError } from '../common/errors.js'
 import { packageVersion } from '../common/package.js'
 import { describeDefault } from '../options/auto.js'
 import { servingOptionNames } from '../options/contradictions.js'
+import { isOpposite } from '../options/did-you-mean.js'
 import type { OptionTexts } from '../options/option-text.js'
 import { flagName } from '../options/option-text.js'
 import { getOptionDefinition, type OptionName, textOptionNames } from '../options/registry.js'
@@ -71,7 +72,11 @@ export function parseFlags(argv: readonly string[]): ParsedCommandLine {
     if (!(error instanceof CommanderError)) throw error
     if (error.exitCode === 0) return { action: 'print', text: printedText }
     const isSubcommand = subcommands.some(({ names }) => names.includes(argv[0] ?? ''))
-    const errorMessage = formatCommanderError(error, !isSubcommand)
+    const subcommandHints = argv[0] === 'herd' ? herdFlagHints : undefined
+    const errorMessage = formatCommanderError(
+      error,
+      isSubcommand ? subcommandHints : serverFlagHints,
+    )
     // A flag before the app may be meant for another version of Node.js.
     const mayBeNodeFlag = argv[0]?.startsWith('--') && /^unknown option '[^']+'$/.test(errorMessage)
     const nodeHint = mayBeNodeFlag
@@ -287,18 +292,26 @@ const serverFlagHints: ReadonlyMap<string, string> = new Map([
     'use --hang-timeout for a blocked kid, or --connection-timeout for a slow connection',
   ],
   ['--max-memory', 'use --max-rss to replace a large kid gracefully, or --kill-rss to kill it'],
+  ['--min-kids', 'use --min-spare for a minimum of idle kids, or --kids for a fixed number'],
   ['--max-requests', 'use --max-connections'],
   ['--graceful-timeout', 'use --stop-timeout'],
 ])
 
-function formatCommanderError(error: CommanderError, startsServer = false): string {
+const herdHint = 'to test your own server, start it, and type preforkd herd test PORT'
+const herdFlagHints = new Map(servingOptionNames.map((name) => [flagName(name), herdHint]))
+
+function formatCommanderError(error: CommanderError, hints?: ReadonlyMap<string, string>): string {
   const missingArgMatch = /'(--\S+) [^']*' argument missing/.exec(error.message)
   if (missingArgMatch !== null) return `${missingArgMatch[1]} requires a value`
   // A short flag may be joined to its value, as in `-w4`.
   const [, flag = ''] = /^error: unknown option '(--[^'=]+|-\w(?![a-z]))/.exec(error.message) ?? []
-  const hint = (startsServer ? serverFlagHints.get(flag) : undefined) ?? pm2FlagHints.get(flag)
+  const hint = hints?.get(flag) ?? pm2FlagHints.get(flag)
   if (hint !== undefined) return `unknown option ${flag}: ${hint}`
   return error.message
     .replace(/^error: /, '')
-    .replace(/\n\(Did you mean (one of )?(.*)\?\)$/, ', did you mean $1$2?')
+    .replace(/\n\(Did you mean (?:one of )?(.*)\?\)$/, (_, list: string) => {
+      const words = list.split(', ').filter((word) => !isOpposite(flag, word))
+      if (words.length === 0) return ''
+      return `, did you mean ${words.length > 1 ? 'one of ' : ''}${words.join(', ')}?`
+    })
 }

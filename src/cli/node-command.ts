@@ -14,6 +14,7 @@ import {
 import { isAppEntry } from './commands.js'
 import { findConfigurationFile } from './configuration-file.js'
 import type { ExpandedCommand } from './normalize-args.js'
+import { findEnvFlag } from './pm2-commands.js'
 
 /** Commands that run another program. Any other word counts only if a package provides it. */
 const runnerCommandPattern =
@@ -40,7 +41,7 @@ export interface CommandApp extends ExpandedCommand {
  */
 export function expandCommand(typedWords: readonly string[], cwd: string): CommandApp | undefined {
   const [typedFirst = '', ...rest] = typedWords
-  rejectEcosystemFile(typedFirst, cwd)
+  rejectEcosystemFile(typedFirst, cwd, findEnvFlag(rest))
   if (isAppEntry(typedFirst, cwd)) return undefined
   // pm2 takes a command in quotes, and its arguments after `--`: `start npm -- start`.
   const words = [...splitArgs(typedFirst), ...(rest[0] === '--' ? rest.slice(1) : rest)]
@@ -115,7 +116,7 @@ export function prependBinDirectory(searchPath: string, cwd: string): string {
 }
 
 /** Goes by the name and the content, because a server may be called ecosystem.js too. */
-function rejectEcosystemFile(file: string, cwd: string): void {
+function rejectEcosystemFile(file: string, cwd: string, envFlag: string | undefined): void {
   if (!/^(ecosystem|pm2)\b|\.config\.[cm]?js$|\.(json5?|ya?ml)$/i.test(basename(file))) return
   let text: string
   try {
@@ -132,9 +133,11 @@ function rejectEcosystemFile(file: string, cwd: string): void {
   if (!hasScriptField || (isCode && !onlyExports)) return
   // The redirection would overwrite a file that may have been edited since.
   const ownFile = findConfigurationFile(cwd)
+  const migrate = ['preforkd migrate', envFlag, file].filter(Boolean).join(' ')
+  const envHint = envFlag ? `; first compare its env with the output of ${migrate}` : ''
   const advice =
     ownFile === undefined
-      ? `convert it with preforkd migrate ${file} > preforkd.config.mjs, and then run preforkd --daemon`
-      : `preforkd reads ${basename(ownFile)} instead, so type preforkd --daemon for all its servers, or preforkd start NAME for one`
+      ? `convert it with ${migrate} > preforkd.config.mjs, and then run preforkd --daemon`
+      : `preforkd reads ${basename(ownFile)} instead, so type preforkd --daemon for all its servers, or preforkd start NAME for one${envHint}`
   throw new UsageError(`${file} is a configuration file of pm2: ${advice}`)
 }

@@ -80,6 +80,12 @@ export function describeDifferenceFromPm2(command: string | undefined): string |
     : undefined
 }
 
+/** pm2's `--env NAME`, for a hint to repeat. Without it, the app would get other variables. */
+export function findEnvFlag(args: readonly string[]): string | undefined {
+  const match = / --env[ =](?:(\w[\w.:-]*) )?/.exec(` ${args.join(' ')} `)
+  return match === null ? undefined : `--env ${match[1] ?? 'NAME'}`
+}
+
 /** Explains an argument that only pm2's command of the same name takes. */
 export function explainControlArgs(
   ctlCommand: string | undefined,
@@ -87,8 +93,9 @@ export function explainControlArgs(
 ): string | undefined {
   if (!['status', 'restart', 'reload', 'stop'].includes(ctlCommand ?? '')) return undefined
   const file = args.find((arg) => /^ecosystem\b.*\.([cm]?js|json|ya?ml)$/.test(arg))
-  if (args.includes('--env')) {
-    return `unknown option --env: set env in preforkd.config.mjs, as preforkd migrate --env NAME ${file ?? 'FILE'} prints it, and type preforkd reload`
+  const envFlag = findEnvFlag(args)
+  if (envFlag !== undefined) {
+    return `unknown option --env: set env in preforkd.config.mjs, as preforkd migrate ${envFlag} ${file ?? 'FILE'} prints it, and type preforkd reload`
   }
   return (
     file &&

@@ -266,6 +266,7 @@ const foreignOptionHints: ReadonlyMap<string, string> = new Map([
   ['workerData', "use env: { NAME: 'text' }"],
   ['signal', 'call server.stop() when the signal aborts'],
   ['maxMemory', 'use maxRss to replace a large kid gracefully, or killRss to kill it'],
+  ['minKids', 'use minSpare for a minimum of idle kids, or kids for a fixed number'],
   ['maxRequests', 'use maxConnections'],
   ['timeout', 'use hangTimeout for a blocked kid, or connectionTimeout for a slow connection'],
 ])

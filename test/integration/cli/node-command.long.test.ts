@@ -158,6 +158,11 @@ test('expandCommand: a command that cannot be run gets an error with the reason 
     ['npm run dev', /nodemon would start your server in a process of its own/],
     ['npm run nothing', /is not a script in /],
     ['start ecosystem.config.js', /convert it with preforkd migrate ecosystem.config.js/],
+    [
+      'start ecosystem.config.js --env production',
+      /migrate --env production ecosystem.config.js >/,
+    ],
+    ['apps.yml --env=staging', /migrate --env staging apps.yml >/],
     ['apps.yml', /preforkd migrate apps.yml/],
   ] as const) {
     t.throws(() => normalize(typed, cwd), { exitCode: 2, message }, typed)

@@ -84,6 +84,18 @@ t.test('parseFlags: unknown flags and stray arguments are rejected', async (t) =
   const handlerHint =
     'a handler takes no arguments, but can read process.env, as in NAME=value preforkd --handler FILE'
   for (const [argv, message] of [
+    [
+      ['--min-kids', '1'],
+      'unknown option --min-kids: use --min-spare for a minimum of idle kids, or --kids for a fixed number',
+    ],
+    [
+      ['herd', '--handler', 'h.js'],
+      'unknown option --handler: to test your own server, start it, and type preforkd herd test PORT',
+    ],
+    ...['--min-connections', '--no-watch'].map((flag): [string[], string] => [
+      [flag],
+      `unknown option '${flag}': it is not an option of Node.js ${process.versions.node} either`,
+    ]),
     [['--slts', '1'], "unknown option '--slts', did you mean --slots?"],
     [['--frobnicate', '1'], `unknown option '--frobnicate'${nodeHint}`],
     [

@@ -34,7 +34,7 @@ test('pm2 commands: an unsupported command or flag gets a one-line error with wh
     ['sendSignal SIGUSR2 api', 'preforkd ctl signal KID USR2 --name api'],
     ['install pm2-logrotate', 'a daemon rotates its log'],
     ['reload ecosystem.config.js --update-env', 'edit preforkd.config.mjs'],
-    ['restart ecosystem.config.js --env production', 'preforkd migrate --env NAME ecosystem'],
+    ['restart ecosystem.config.js --env production', 'preforkd migrate --env production ecosystem'],
     ['flush api', 'preforkd describe api'],
     ['startOrReload ecosystem.config.js', 'preforkd --daemon && preforkd reload'],
     ['start --max-memory-restart 1G server.js', 'use --max-rss'],

@@ -391,6 +391,7 @@ t.test(
       [{ env: { 'A=': '' } }, `env.A= ${aVariable}`],
       [{ env: { A: '\0' } }, `env.A ${aVariable}`],
       [{ handlr: 'h.js' }, 'unknown option "handlr", did you mean handler?'],
+      [{ minConnections: 1 }, 'unknown option "minConnections"'],
       [{ 'max-kids': 1 }, 'unknown option "max-kids", did you mean maxKids?'],
       [{ workers: 1 }, 'unknown option "workers": use kids'],
       [

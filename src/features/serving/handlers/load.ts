@@ -8,6 +8,8 @@ import { explainUnreadableFile } from '../../../system/files/unreadable.js'
 import { isHttpHandler } from './detect-http-handler.js'
 import { explainLoadError, explainSkippedRequireHook } from './load-errors.js'
 
+const hookNames = ['preload', 'warm', 'afterFork', 'setup', 'teardown']
+
 /**
  * Imports a handler module and validates all exports except the default one, which depends on the
  * protocol. Throws a KidError that names the file and the problem.
@@ -16,10 +18,10 @@ export async function loadModule(path: string): Promise<LoadedModule> {
   const handlerExports = unwrapExports(await importHandler(path))
   if (!('default' in handlerExports)) {
     throw new KidError(
-      `handler ${path} has no default export; it exports ${formatExportNames(handlerExports)}; ${appHint}`,
+      `handler ${path} has no default export; it exports ${formatExportNames(handlerExports)}; ${suggestExport(handlerExports)}${appHint}`,
     )
   }
-  for (const name of ['preload', 'warm', 'afterFork', 'setup', 'teardown']) {
+  for (const name of hookNames) {
     const hook = handlerExports[name]
     if (hook !== undefined && typeof hook !== 'function') {
       throw new KidError(
@@ -64,8 +66,18 @@ export function requireDefaultFunction(
     throw new KidError(`handler ${path} exports nothing; ${appHint}`)
   }
   throw new KidError(
-    `handler ${path} has a default export that is not a function: ${typeof module.default}; ${appHint}`,
+    `handler ${path} has a default export that is not a function: ${typeof module.default}; ${suggestExport(module.default)}${appHint}`,
   )
+}
+
+/** Advice for a module that exports a function by name. Empty if it has none. */
+function suggestExport(exported: unknown): string {
+  const names = Object.entries(exported ?? {})
+    .filter(([name, value]) => typeof value === 'function' && !hookNames.includes(name))
+    .map(([name]) => name)
+  const name = names.find((each) => each.startsWith('handle')) ?? names[0]
+  if (name === undefined) return ''
+  return `to serve its function ${name}, add "export default ${name}", or in CommonJS "module.exports.default = module.exports.${name}"; `
 }
 
 /** A CommonJS module without exports is imported as an empty object. */
