@@ -58,6 +58,7 @@ export function serverReport(changes: Partial<ServerReport> = {}): ServerReport 
     overloads: 0,
     overloadedFor: 0,
     overloadedSince: 0,
+    overloadMode: 'graceful',
     overloadToldSince: 0,
     newestFirst: false,
     canary: null,

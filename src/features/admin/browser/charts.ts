@@ -26,7 +26,7 @@ interface Frame {
 
 export let isDayView = false
 
-/** Time range of the charts. The 24-hour view is shorter for a recently started server. */
+/** Time range of the charts. Both views are shorter for a recently started server. */
 let chartRangeMs = recentMs
 
 /** Cursor position in milliseconds before now; undefined if there is no cursor. */
@@ -94,9 +94,12 @@ function roundUp(value: number): number {
 
 export function renderCharts({ now, startedAt, requests }: Status): void {
   const age = Math.ceil((now - startedAt) / hourMs) * hourMs
-  chartRangeMs = isDayView ? Math.min(24 * hourMs, Math.max(hourMs, age)) : recentMs
+  const minutes = Math.max(1, Math.ceil(Math.min(recentMs, now - startedAt) / minuteMs))
+  setText($('recent'), minutes === 1 ? 'Last minute' : `Last ${minutes} minutes`)
+  chartRangeMs = isDayView ? Math.min(24 * hourMs, Math.max(hourMs, age)) : minutes * minuteMs
+  const formatSpan = isDayView || minutes === 1 ? formatAge : (ms: number) => `${ms / minuteMs} min`
   for (const [at, part] of [chartRangeMs, chartRangeMs / 2].entries())
-    setText($('times').children[at], `${formatAge(part)} ago`)
+    setText($('times').children[at], `${formatSpan(part)} ago`)
   setAttribute($('charts'), 'aria-valuemin', -chartRangeMs / 1000)
   // Samples come once a second or once a minute; this allows for late ones.
   const maxGapMs = isDayView ? 2.5 * minuteMs : 15_000

@@ -23,7 +23,8 @@ function renderStatus(status: Status): void {
   document.title = `${{ bad: '\u2715 ', warn: '! ', '': '' }[kind]}${status.name || 'preforkd'}: ${text.split(':')[0]?.toLowerCase()}`
   const parts = [
     status.name && `server ${status.name}`,
-    status.url,
+    status.url ?? 'address hidden without statusFull',
+    status.url !== '' && `overload mode ${status.overloadMode}`,
     `up for ${formatAge(status.now - status.startedAt)}`,
     `generation ${status.generation} for ${formatAge(status.now - status.generationSince)}`,
     status.pid && `pid ${status.pid}`,

@@ -132,6 +132,8 @@ export function buildServerReport(collector: StatusCollector) {
     canary: buildCanaryReport(inputs.requestStatistics, canary, kids),
     /** The current limit on the number of kids. */
     maxKids: state?.settings.maxKids ?? server.options.maxKids,
+    /** The option `overload`. */
+    overloadMode: server.options.overload,
     /** Admin clients that got no response. */
     clients: { ...collector.adminClientCounts },
     ...figures,

@@ -96,6 +96,9 @@ else {
       const waitForText = textWaiter(t, page)
       await waitForText('phase', 'Serving')
       await waitForText('about', 'server seen')
+      await waitForText('about', `${served.server.url} \u00B7 overload mode graceful`)
+      const rangeSeconds = -Number(await page.locator('#charts').getAttribute('aria-valuemin'))
+      t.ok([60, 120, 180].includes(rangeSeconds), `the charts span the uptime: ${rangeSeconds} s`)
       for (const summary of ['Effective options', 'Kid starts and exits']) {
         await page.locator('summary', { hasText: summary }).click()
       }

@@ -101,6 +101,7 @@ export class FakeServer {
       messages: undefined,
       rates: { 1: rates, 10: rates, 60: rates },
       overloadedSince: isInTrouble ? now - overloadMs : 0,
+      overloadMode: 'graceful',
       overloadToldSince: isInTrouble ? now - overloadMs : 0,
       overloadedFor: isInTrouble ? overloadMs : 0,
       newestFirst: false,
