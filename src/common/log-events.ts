@@ -42,6 +42,7 @@ export const logEvents = [
   'kid.draining',
   'kid.idle_connections_closed',
   'kid.blocked',
+  'kid.suspended',
   'kid.overdue',
   'kid.killed',
   'kid.exited',
@@ -52,6 +53,9 @@ export const logEvents = [
   'kid.output_closed',
   'kid.shutdown_requested',
   'kid.shutdown_refused',
+
+  'order.sent',
+  'order.status_received',
 
   'pool.grown',
   'pool.full',
@@ -286,6 +290,7 @@ type LogMethod = (fields: LogFields, message: string) => void
 export interface EventLogger {
   level: string
   isLevelEnabled(level: string): boolean
+  readonly trace: LogMethod
   readonly debug: LogMethod
   readonly info: LogMethod
   readonly warn: LogMethod

@@ -25,7 +25,7 @@ export type Event =
   /** The poller reports that the listener has pending connections. */
   | { type: 'readable'; listener: ListenerNumber }
   /** A complete, well-formed status line from a kid. */
-  | { type: 'status'; kid: KidNumber; status: Status }
+  | { type: 'status'; kid: KidNumber; status: Status; isObserved?: boolean }
   /** A kid sent an invalid protocol line or message. `detail` is the explanation for the log. */
   | { type: 'protocolViolation'; kid: KidNumber; reason?: 'bad message'; detail: string }
   /** A kid closed its status pipe or its command pipe. Most likely it is exiting. */
@@ -306,6 +306,8 @@ export type Action =
 /** An effect that needs no action. It is only reported to the log and to the embedding program. */
 type Notification =
   | { type: 'up'; kid: KidNumber }
+  /** A valid status line. Reported only if its event has `isObserved`, because there are many. */
+  | { type: 'statusReceived'; kid: KidNumber; status: Status }
   | { type: 'done' | 'cut' | 'skip'; kid: KidNumber; count: number }
   | { type: 'detached'; kid: KidNumber; id: number; text: string }
   | { type: 'client'; kid: KidNumber; seq: number; text: string }
@@ -326,6 +328,8 @@ type Notification =
   | { type: 'unitFailed'; kid: KidNumber; worker: KidNumber | undefined }
   /** The kid's event loop has been blocked for `lasted` ms, but it is not killed for that. */
   | { type: 'blocked'; kid: KidNumber; lasted: number }
+  /** The kid has missed a timeout while stopped by a signal, and is spared. Reported once. */
+  | { type: 'suspended'; kid: KidNumber }
   /** The kid reached `maxAge` `lasted` ms ago, and its job still runs. Reported once. */
   | { type: 'overdue'; kid: KidNumber; lasted: number }
   | { type: 'shutdownAsked'; kid: KidNumber; graceful: boolean }

@@ -72,7 +72,8 @@ const eventHandlers: {
     unwatchListener(step, listener)
     countListenerWakeup(step, listener)
   },
-  status: (step, { kid, status }) => receiveStatus(step, getKid(step.state, kid), status),
+  status: (step, { kid, status, isObserved }) =>
+    receiveStatus(step, getKid(step.state, kid), status, isObserved),
   protocolViolation: (step, { kid, reason, detail }) =>
     killKid(step, getKid(step.state, kid), reason ?? 'protocol', detail),
   hangup: (step, { kid }) => onPipeClosed(step, getKid(step.state, kid)),
@@ -189,9 +190,13 @@ function onConnectionsShed(
   }
 }
 
-function receiveStatus(step: Step, kid: Kid, status: Status): void {
+function receiveStatus(step: Step, kid: Kid, status: Status, isObserved = false): void {
+  const isReported = isObserved && kid.stage !== 'killed'
   const stateBefore = getKidState(kid)
   const violation = onStatus(step, kid, status)
+  // The line comes before the effects that it has caused.
+  if (isReported && violation === undefined)
+    step.effects.unshift({ type: 'statusReceived', kid: kid.number, status })
   if (violation !== undefined) killKid(step, kid, 'protocol', violation)
   else if (kid.stage !== 'killed') {
     // The kid is responsive, so it has read its notices.

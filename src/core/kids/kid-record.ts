@@ -47,6 +47,8 @@ export interface PendingPing {
   isLate: boolean
   /** The blocked kid has been logged. */
   isLogged: boolean
+  /** The kid has been logged as stopped by a signal. */
+  isSuspensionLogged?: true
 }
 
 /** The connections of one order that currently occupy slots. */

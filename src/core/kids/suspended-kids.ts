@@ -19,7 +19,20 @@ export function onKidSuspended(step: Step, kid: Kid, isDebugged: boolean): void 
   const clientWaitMs = now - (state.overload.unattendedSince ?? now)
   // Clients need to wait only half the timeout, because other kids were ordered first. With less, a
   // short burst would trigger the kill.
-  if (unansweredMs < timeouts.orderTimeoutMs || clientWaitMs < timeouts.orderTimeoutMs / 2) return
+  if (unansweredMs < timeouts.orderTimeoutMs || clientWaitMs < timeouts.orderTimeoutMs / 2) {
+    reportSparedKid(step, kid)
+    return
+  }
   const detail = `did not answer within ${timeouts.orderTimeoutMs} ms, and no other kid can accept connections`
   killKid(step, kid, 'accept timeout', detail)
+}
+
+/** Reports once that `acceptTimeout` or `hangTimeout` has passed without a kill. */
+function reportSparedKid({ now, effects }: Step, { number, ping, order, timeouts }: Kid): void {
+  if (ping === undefined || ping.isSuspensionLogged) return
+  const isOrderOverdue = now - (order?.timeoutStartedAt ?? now) >= timeouts.orderTimeoutMs
+  const isHangOverdue = now - ping.sentAt >= timeouts.hangTimeoutMs
+  if (!(isOrderOverdue && timeouts.mayMissOrderTimeout) && !isHangOverdue) return
+  ping.isSuspensionLogged = true
+  effects.push({ type: 'suspended', kid: number })
 }

@@ -132,7 +132,7 @@ export const acceptOptionDefinitions = {
     default: '1s',
     defaultDescription: '1s, but hangTimeout for blocked kids',
     description:
-      'A kid is killed if it does not answer an order to accept a connection within this time. If its event loop is blocked, hangTimeout applies instead, unless you set this option, or set lateAfter to never as in the classic round.',
+      'A kid is killed if it does not answer an order to accept a connection within this time. If its event loop is blocked, hangTimeout applies instead. If it is stopped by a signal, it is killed only once clients wait that no other kid can accept. Neither exception applies if you set this option, or set lateAfter to never as in the classic round.',
     consumers: ['core'],
   },
   readyTimeout: {
@@ -147,7 +147,8 @@ export const acceptOptionDefinitions = {
   connectionTimeout: {
     kind: durationOrOffKind,
     default: 'off',
-    description: 'The longest time that a connection may occupy a slot of its kid.',
+    description:
+      'The longest time that a connection may occupy a slot of its kid. Time in which the kid waits for a CPU extends this limit, up to about tenfold.',
     consumers: ['core', 'kid'],
     excludedBy: [serverOptionConflict],
   },

@@ -262,7 +262,10 @@ export class ActionExecutor {
     const { number } = numbers
     const parent = this.#parent
     const kidEvents: KidEvents = {
-      onStatus: (status) => parent.dispatch({ type: 'status', kid: number, status }),
+      onStatus: (status) => {
+        const isObserved = this.#callbacks.observesStatuses?.() === true
+        parent.dispatch({ type: 'status', kid: number, status, isObserved })
+      },
       onProtocolViolation: (detail) =>
         parent.dispatch({ type: 'protocolViolation', kid: number, detail }),
       onHangup: () => parent.dispatch({ type: 'hangup', kid: number }),

@@ -10,6 +10,8 @@ import type { Pause } from './pauses.js'
 /** Notifications from the core, and process events. */
 export interface ParentEvents {
   onEffect(onEffect: ReportedEffect): void
+  /** Whether anybody needs the effect `statusReceived` now. */
+  observesStatuses?(): boolean
   onKidSpawned(kid: KidNumber, pid: number): void
   /** Called before the effects of the kid's death. */
   onKidExit(kid: KidNumber, pid: number | undefined, end: KidExit, ending: KidEnding): void

@@ -48,6 +48,11 @@ export interface PreforkerEvents {
       forQueue?: true
     } & DeprecatedOrderFields,
   ]
+  /**
+   * A kid has answered order `seq`: it has accepted `count` connections, which may be 0. A standing
+   * order can have several answers.
+   */
+  accepted: [{ kid: number; seq: number; count: number }]
   /** A kid has completed connections. */
   done: [{ kid: number; count: number } & DeprecatedType<'done'>]
   /** A kid has closed connections because they reached a limit. */

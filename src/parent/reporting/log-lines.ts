@@ -7,6 +7,7 @@ import type { KidEnding, KillReason, OldConnection, ReportedEffect } from '../..
 import { isFailure } from '../../core/kids/ending.js'
 import { hasClients } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
+import { PARKED_SEQ } from '../../protocol/limits.js'
 import type { KidExit } from '../kids/kid-process.js'
 import type { UnreapedProcess } from '../kids/spawn/spawned-process.js'
 import type { KidActivity } from '../loop/features.js'
@@ -14,7 +15,7 @@ import type { Pause } from '../loop/pauses.js'
 
 /** One of the parent's own log lines: the level, then pino's arguments. */
 export type LogLine = readonly [
-  level: 'debug' | 'info' | 'warn' | 'error',
+  level: 'trace' | 'debug' | 'info' | 'warn' | 'error',
   fields: LogFields,
   text: string,
 ]
@@ -33,9 +34,27 @@ export interface KidLogInfo extends KidActivity {
   readonly ageMs: number
   readonly wasUp: boolean
   readonly usedSlots: number
+  /** By how much the oldest connection's timeout was extended. NaN if that timeout is off. */
+  readonly extensionMs?: number
   readonly label: string
   /** The activity of the process, as a phrase that completes "it was". */
   readonly processSummary: string
+}
+
+/** The trace line for an order. */
+export function orderLogLine(order: ReportedEffectOf<'order'>): LogLine {
+  const { kid, seq, listener, count, isStanding } = order
+  const text = `order ${seq} to kid ${kid}: accept ${formatConnections(count)}${isStanding ? ' as slots become free' : ''}`
+  return ['trace', { event: 'order.sent', kid, seq, listener, count }, text]
+}
+
+/** The trace line for a status, if that answers an order or frees its slots. */
+export function statusLogLine(effect: ReportedEffectOf<'statusReceived'>): LogLine | undefined {
+  const { kid, status } = effect
+  if (!('seq' in status && 'count' in status) || status.seq === PARKED_SEQ) return undefined
+  const { type, seq, count } = status
+  const text = `kid ${kid} on order ${seq}: ${type} ${count}${type === 'failed' ? ` ${status.code}` : ''}`
+  return ['trace', { event: 'order.status_received', kid, seq, status: type, count }, text]
 }
 
 /** The log line for a kill: the reason, and what the kid was doing. */
@@ -44,10 +63,14 @@ export function killLogLine(
   killedKid: KidLogInfo,
   killChildren: 'on' | 'off',
 ): LogLine {
-  const { pid, ageMs, usedSlots, label, missingStackReason = '' } = killedKid
+  const { pid, ageMs, usedSlots, label, missingStackReason = '', extensionMs = 0 } = killedKid
   const labelSuffix = label === '' || detail.includes(label) ? '' : `, at: ${label}`
   const stuckDetail = `${labelSuffix}${describeActivity(killedKid)}${reason === 'hangs' ? missingStackReason : ''}`
   const activity = killReasonsOfStuckKids.has(reason) ? stuckDetail : labelSuffix
+  const extension =
+    reason === 'connection timeout' && extensionMs >= 1
+      ? `; connectionTimeout was extended by ${Math.round(extensionMs)} ms, in which the kid waited for a CPU or was paused`
+      : ''
   const hint =
     killChildren === 'off' && killReasonsOfRunawayJobs.has(reason)
       ? '; any child processes keep running, unless you set killChildren'
@@ -66,7 +89,7 @@ export function killLogLine(
   return [
     level,
     { event: 'kid.killed', ...fields },
-    `killed kid ${kid}: ${reason}: ${detail}${activity}${hint}`,
+    `killed kid ${kid}: ${reason}: ${detail}${activity}${extension}${hint}`,
   ]
 }
 

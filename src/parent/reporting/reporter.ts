@@ -11,6 +11,8 @@ import { type Log, type OpenLog, wrapExternalLogger } from './log.js'
 import type { LogLine } from './log-lines.js'
 import { createOutputLogger, outputLogLine } from './output-record.js'
 
+const pinoTraceLevel = 10
+
 export class Reporter {
   readonly log: Log
   readonly #emitter: EventEmitter<PreforkerEvents>
@@ -29,6 +31,15 @@ export class Reporter {
   /** The logger for preforkd's own lines. */
   get logger(): EventLogger {
     return this.log.logger
+  }
+
+  /** Checked for every order and status line, because the level may change at any time. */
+  get isTracing(): boolean {
+    return this.log.logger.levelVal <= pinoTraceLevel
+  }
+
+  hasListeners(name: keyof PreforkerEvents): boolean {
+    return this.#emitter.listenerCount(name) > 0
   }
 
   /** Writes a line to the log. */

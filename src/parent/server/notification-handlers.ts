@@ -15,8 +15,10 @@ import {
   killLogLine,
   type LogLine,
   lostConnectionsLogLine,
+  orderLogLine,
   pauseLogLine,
   type ReportedEffectOf,
+  statusLogLine,
 } from '../reporting/log-lines.js'
 import { canaryAcceptedLogLine, canaryUpLogLine, hasRequestsInOldKids } from './canary-lines.js'
 import type { ConnectionReports } from './connection-reports.js'
@@ -50,7 +52,7 @@ interface NotificationHandler<Payload> {
    * one of its fields would then break programs, and the compiler would not notice.
    */
   event?: PublicEvent | ((notification: Payload, lifecycle: ServerLifecycle) => PublicEvent)
-  /** The log line. Per-connection notifications have none. */
+  /** The log line. Per-connection notifications have one only at level trace. */
   log?(notification: Payload, lifecycle: ServerLifecycle): LogLine | undefined
   apply?(notification: Payload, components: ServerComponents): void
 }
@@ -63,6 +65,14 @@ const notificationHandlers: {
       const standing = isStanding
       const order = { type: 'order', kid, seq, listener, count, isStanding, standing } as const
       return ['order', forQueue ? { ...order, forQueue } : order]
+    },
+    log: (order, { reporter }) => (reporter.isTracing ? orderLogLine(order) : undefined),
+  },
+  statusReceived: {
+    log: (received, { reporter }) => (reporter.isTracing ? statusLogLine(received) : undefined),
+    apply: ({ kid, status }, { lifecycle }) => {
+      if (status.type === 'accepted' || status.type === 'failed')
+        lifecycle.reporter.emit('accepted', { kid, seq: status.seq, count: status.count })
     },
   },
   done: { event: ({ kid, count }) => ['done', { type: 'done', kid, count }] },
@@ -140,6 +150,13 @@ const notificationHandlers: {
   },
   blocked: {
     log: (blocked, { parent }) => blockedLogLine(blocked, getKidLogInfo(parent, blocked.kid)),
+  },
+  suspended: {
+    log: ({ kid }, { parent }) => [
+      'warn',
+      { event: 'kid.suspended', kid, kidPid: parent?.pidOf(kid) },
+      `kid ${kid} is stopped by a signal, and does not answer: it may still get SIGCONT, so it is killed once clients wait that no other kid can accept; an acceptTimeout or connectionTimeout that you set applies anyway`,
+    ],
   },
   overdue: {
     log: ({ kid, lasted }) => [
@@ -392,6 +409,7 @@ export function createParentEvents(
       apply?.(notification, components)
       for (const onEvent of eventHooks) onEvent(notification)
     },
+    observesStatuses: () => reporter.isTracing || reporter.hasListeners('accepted'),
     onKidSpawned: (kid, pid) => {
       lifecycle.socketPlaceholders.create()
       apps?.onKidSpawned(kid, pid)

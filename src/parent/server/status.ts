@@ -196,6 +196,7 @@ function displayedKidState(kid: KidView): DisplayedKidState {
 export function getKidLogInfo(parent: ParentView | undefined, number: number): KidLogInfo {
   const kid = parent?.state.kids.get(number)
   const { pid, spawnedAt = performance.now() } = parent?.processOf(number) ?? {}
+  const hold = kid?.activeBatches[0]
   return {
     processSummary: '',
     ...parent?.getKidActivity(number),
@@ -203,6 +204,7 @@ export function getKidLogInfo(parent: ParentView | undefined, number: number): K
     ageMs: Math.round(performance.now() - spawnedAt),
     wasUp: kid === undefined || hasBeenUp(kid),
     usedSlots: kid?.held ?? 0,
+    extensionMs: hold ? hold.dueAt - hold.startedAt - kid.timeouts.connectionTimeoutMs : 0,
     label: kid === undefined ? '' : getKidLabel(parent, kid),
   }
 }

@@ -297,3 +297,23 @@ testScripts({
     'up pings; come: unwatch, order 1 x 1; pass 1001; tick: ping 1',
   ],
 })
+
+test('stopped kid: is reported once, when a timeout passes without a kill', async (t) => {
+  for (const [hasOrder, bySignal, expected] of [
+    [true, true, [1, 0]],
+    [false, true, [0, 1]],
+    [true, false, [0, 0]],
+  ] as const) {
+    const scenario = Scenario.ready({ ...oneSlot, hangTimeout: 30_000 }, ' pings')
+    if (hasOrder) {
+      scenario.arriveAndTurn()
+      scenario.backlogs[0] = 0
+    }
+    const countReportsIn = (seconds: number) =>
+      Array.from({ length: seconds }, () => {
+        scenario.advanceSeconds(1, 2)
+        return ofType(scenario.dispatch({ type: 'stopped', kid: 2, bySignal }), 'suspended')
+      }).flat().length
+    t.strictSame([countReportsIn(20), countReportsIn(40)], expected)
+  }
+})

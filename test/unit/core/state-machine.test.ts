@@ -108,3 +108,20 @@ testScripts({
   ],
   'accept round: an invalid line kills its kid immediately': [{}, '1 broke: kill 1 for protocol'],
 })
+
+t.test('status lines: only a valid line that is observed is reported', async (t) => {
+  for (const [isObserved, count, expected] of [
+    [true, 1, true],
+    [false, 1, false],
+    [true, 9, false],
+  ] as const) {
+    const scenario = Scenario.ready({ startKids: 1 })
+    scenario.arriveAndTurn()
+    const status = { type: 'accepted', seq: 1, count } as const
+    const effects = scenario.dispatch({ type: 'status', kid: 1, status, isObserved })
+    t.equal(
+      effects.some(({ type }) => type === 'statusReceived'),
+      expected,
+    )
+  }
+})

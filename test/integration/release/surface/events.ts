@@ -19,6 +19,7 @@ const hookByEvent: Record<keyof PreforkerEvents, keyof Hooks | undefined> = {
   spawn: 'onSpawn',
   idle: 'onIdle',
   order: undefined,
+  accepted: undefined,
   done: undefined,
   cut: undefined,
   skip: undefined,

@@ -220,3 +220,26 @@ test("server.detached(): lists a kid's detached connections, and does not wait f
   t.equal(await outcomeOf(unanswered), 'resolved')
   t.throws(() => server.broadcast('hello'), /this build of preforkd has no messages/)
 })
+
+test('log: a kill for connectionTimeout names the extension, if there was one', async (t) => {
+  const fake = createFakeServer(t, { connectionTimeout: 2_000 })
+  await fake.start()
+  const { activeBatches } = fake.parent.state.kids.get(1) as Kid
+  for (const [dueAt, expected] of [
+    [2_000, undefined],
+    [13_000, '11000'],
+  ] as const) {
+    activeBatches.push({ seq: 1, count: 1, startedAt: 0, dueAt, label: '' })
+    fake.parent.actions.performEffect({
+      type: 'kill',
+      kid: 1,
+      reason: 'connection timeout',
+      detail: '',
+    })
+    activeBatches.pop()
+    t.equal(
+      /connectionTimeout was extended by (\S+) ms/.exec(fake.lines.splice(0).join())?.[1],
+      expected,
+    )
+  }
+})
