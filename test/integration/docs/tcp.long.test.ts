@@ -1,6 +1,6 @@
 /** Runs the server of docs/tcp.md, and checks what the page says that its clients see. */
 
-import { readFileSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { skipIfMissing } from '../../support/harness/peers.js'
@@ -96,3 +96,53 @@ t.test('tcp.md: with overloadReply, both kinds of client read the reply', option
   await first.end()
   await server.stop(t)
 })
+
+t.test(
+  'tcp.md: "See it work" shows the round, a timeout and both overloads',
+  options,
+  async (t) => {
+    const section = page.split('## See it work')[1] ?? ''
+    const [serve = '', connect, stopKid = '', connectTwice = ''] = parseSteps(section).map(
+      ({ commands }) => commands.trim(),
+    )
+    const reader = await Reader.create(t)
+    // Each delay of the page lasts while a file exists, so that a busy machine changes nothing.
+    reader.saveFilesOf(
+      section.replaceAll(
+        /await setTimeout\((\d+)\)/g,
+        "while ((await import('node:fs')).existsSync('delay$1')) await setTimeout(20)",
+      ),
+    )
+    const typeDuringDelay = async (file: string, script: string, until: () => Promise<unknown>) => {
+      reader.write(file, '')
+      const ended = until().finally(() => rmSync(join(reader.home, file)))
+      return (await Promise.all([reader.type(script), ended]))[0]
+    }
+    const server = reader.start(serve)
+    await server.ready()
+    const pid = await reader.type(`${connect}; echo $pid`)
+    await server.logged(/order 1: done/)
+    const [stop, listKids = ''] = stopKid.split('sleep 2;')
+    const reply = await typeDuringDelay('delay5000', `pid=${pid}${stop}wait`, async () => {
+      await server.logged(/^kid 1 died/)
+      t.match(await reader.type(listKids), /^ *2 .* pending /m)
+    })
+    t.match(reply, /^\d+\n$/)
+    await server.logged(/order 3: done/)
+    t.match(
+      await typeDuringDelay('delay2000', connectTwice, () => server.logged(/^overload begins/)),
+      /^(\d+\n){2}$/,
+    )
+    await server.stop(t)
+    for (const [, lines = ''] of section.matchAll(/^```text\n(.*?)\n```/gms))
+      for (const line of lines.split('\n')) t.match(server.stderr, line.replace('...', ''))
+
+    const abrupt = reader.start(`${serve} --overload abrupt`)
+    await abrupt.ready()
+    t.match(
+      await typeDuringDelay('delay2000', connectTwice, () => abrupt.logged(/^shed 1 /)),
+      /^\d+\n$/,
+    )
+    await abrupt.stop(t)
+  },
+)
