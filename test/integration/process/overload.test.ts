@@ -5,7 +5,7 @@
 import type { Client } from '../../support/clients/tcp.js'
 import { letTimePass } from '../../support/harness/processes.js'
 import { openHoldingClients } from '../../support/harness/server-helpers.js'
-import { handlerOptions, withServer } from '../../support/harness/test-server.js'
+import { handlerOptions, withServerInBothRounds } from '../../support/harness/test-server.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
 
 useRealTimeScale()
@@ -15,7 +15,7 @@ const overloadLogs = [
   /^overload begins: all kids are busy and (connections are waiting|new connections are closed); the oldest connection/,
 ]
 
-withServer(
+withServerInBothRounds(
   'graceful overload: clients wait at no cost to the parent, and are served in order',
   { ...handlerOptions('holds'), kids: 2, logs: overloadLogs },
   async (t, served) => {
@@ -56,7 +56,7 @@ withServer(
   },
 )
 
-withServer(
+withServerInBothRounds(
   'abrupt overload: clients get overloadReply even after sending data, and served ones are unaffected',
   {
     ...handlerOptions('holds'),
@@ -90,7 +90,7 @@ withServer(
   },
 )
 
-withServer(
+withServerInBothRounds(
   'shedAfter: clients wait that long, and then get overloadReply',
   {
     ...handlerOptions('holds'),

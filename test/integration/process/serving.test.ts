@@ -1,9 +1,13 @@
 /** How a healthy server distributes connections over kids and slots. */
 
 import { openHoldingClients } from '../../support/harness/server-helpers.js'
-import { handlerOptions, socketPath, withServer } from '../../support/harness/test-server.js'
+import {
+  handlerOptions,
+  socketPath,
+  withServerInBothRounds,
+} from '../../support/harness/test-server.js'
 
-withServer(
+withServerInBothRounds(
   '100 sequential connections are each accepted on the first order',
   // A loaded machine may delay answers, which is not under test.
   { ...handlerOptions('says-its-pid'), kids: 8, lateAfter: 500 },
@@ -26,7 +30,7 @@ withServer(
   },
 )
 
-withServer(
+withServerInBothRounds(
   'concurrent connections are spread over the idle kids, one each',
   { ...handlerOptions('holds'), kids: 8 },
   async (t, served) => {
@@ -38,7 +42,7 @@ withServer(
   },
 )
 
-withServer(
+withServerInBothRounds(
   'a kid takes one connection per slot, and kids are loaded evenly',
   { ...handlerOptions('holds'), kids: 2, slots: 4, mayLog: [/overload/] },
   async (t, served) => {
@@ -63,7 +67,7 @@ withServer(
   },
 )
 
-withServer(
+withServerInBothRounds(
   'a Unix socket is served like a TCP socket',
   (t) => ({
     ...handlerOptions('says-its-pid'),

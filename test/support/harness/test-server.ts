@@ -287,6 +287,22 @@ export function withServer(
   })
 }
 
+/** Like `withServer`, once with the default round and once with the classic round. */
+export const withServerInBothRounds: typeof withServer = (title, options, body) => {
+  withServer(title, options, body)
+  withServer(
+    `${title} (classic round)`,
+    (t) => ({
+      ...(typeof options === 'function' ? options(t) : options),
+      maxOrders: 1,
+      lateAfter: 'never',
+      // The default would kill a kid that a busy machine delays.
+      acceptTimeout: '20s',
+    }),
+    body,
+  )
+}
+
 /** Like `withServer`, but the test body starts the server. */
 export function withNewServer(
   title: string,
