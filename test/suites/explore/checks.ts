@@ -353,11 +353,11 @@ export class Checks {
       !process.isStopped &&
       process.queuedAt < Math.min(now - oneTurnMs, orderedAt + answerTimeoutMs(settings))
     const servesSeveral = settings.slots > 1
-    // A stopped kid is also killed for an unanswered ping, if no other kid can take the clients.
+    // A stopped kid gets only acceptTimeout, also for a ping, if no other kid can take the clients.
     const isStoppedTooLong =
       process.isStopped &&
-      now - pingedAt >= answerTimeoutMs(settings) &&
-      now - (state.overload.unattendedSince ?? now) >= answerTimeoutMs(settings) / 2
+      now - Math.min(orderedAt, pingedAt) >= settings.acceptTimeout &&
+      now - (state.overload.unattendedSince ?? now) >= settings.acceptTimeout / 2
     const isJustified = {
       // The kid has had no full event loop turn since the order was written, or it read half of the
       // order and then blocked.
