@@ -80,7 +80,7 @@ function explainSkip(
   for (const { path, current, previous } of server.symlinks) {
     const shared = servers.flatMap(({ symlinks }) => symlinks.filter((each) => each.path === path))
     const newest = findNewestTarget(shared)
-    if (newest === undefined || current.target === newest) continue
+    if (current.target === newest) continue
     if (previous?.target !== newest)
       return `it never took ${newest}, and stays on ${current.target}`
     // It would return to the release that the others are leaving.
@@ -92,11 +92,16 @@ function explainSkip(
 
 /** The symlink itself cannot tell, because the user may have pointed it back already. */
 function findNewestTarget(histories: readonly SymlinkHistory[]): string | undefined {
-  const running = histories.map(({ current }) => current).filter((each) => !each.isFollowed)
+  const all = histories.flatMap(({ current, previous }) => [current, previous ?? current])
+  // A scheduled run can be the first to take a release, but it does not deploy one again.
+  const changes = all.filter(
+    ({ target, isFollowed }) =>
+      !isFollowed || all.every((each) => each.isFollowed || each.target !== target),
+  )
+  const running = changes.filter((each) => histories.some(({ current }) => current === each))
   // A release does not become new because a further server joins those that run it.
-  const deploys = histories
-    .flatMap(({ current, previous }) => [current, previous ?? current])
-    .filter((each) => !each.isFollowed)
-    .filter(({ target, at }) => !running.some((each) => each.target === target && each.at < at))
+  const deploys = changes.filter(
+    ({ target, at }) => !running.some((each) => each.target === target && each.at < at),
+  )
   return deploys.sort((one, other) => other.at - one.at)[0]?.target
 }

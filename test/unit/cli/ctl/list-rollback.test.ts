@@ -36,6 +36,7 @@ const rows: [situation: string, servers: RollbackCandidate[], skipped: string[]]
   ['two directories take turns', [web, server('mail', 'a3 b2')], ['web']],
   ['a job has followed the symlink back', [web, server('job', 'a3? b1?')], ['job']],
   ['a job followed it before the deploy', [web, server('job', 'b1? a0')], []],
+  ['only a job has taken the release', [web, server('job', 'c3? b2')], ['web']],
   ['nothing was deployed', [server('job', 'a3? b1?')], []],
   ['different symlinks', [web, server('mail', 'c3 b2', '/other')], []],
   ['no symlink is reported', [{ name: 'web', symlinks: [] }, mail], []],
