@@ -21,6 +21,7 @@ const maxRecentLineLength = 8_192
 const lastLinesWaitMs = 50
 
 const newline = 0x0a
+const newlineBytes = Buffer.of(newline)
 
 /** One line of a kid's output. */
 export interface OutputLine {
@@ -237,11 +238,11 @@ export class KidOutput implements KidResource, OutputSummary {
   #appendToLine(stream: OutputStream, piece: Buffer): void {
     // Raw output is not truncated: a longer line is passed on in pieces.
     const isFull = stream.partial.bytes + piece.length > maxLineBytes
-    if (isFull && this.#settings.isRaw) this.#endLine(stream, '')
+    if (isFull && this.#settings.isRaw) this.#endLine(stream, Buffer.alloc(0))
     stream.partial.append(piece)
   }
 
-  #endLine(stream: OutputStream, ending = '\n'): void {
+  #endLine(stream: OutputStream, ending = newlineBytes): void {
     this.#catchErrors(() => {
       const line = this.#takeCompletedLine(stream, ending)
       if (line !== undefined) this.#forwardLine(line)
@@ -251,7 +252,7 @@ export class KidOutput implements KidResource, OutputSummary {
   /** Returns undefined if there is nothing to forward. */
   #takeCompletedLine(
     { name: stream, partial }: OutputStream,
-    ending: string,
+    ending: Buffer,
   ): OutputLine | undefined {
     const excessBytes = partial.bytes - maxLineBytes
     const writtenBytes = partial.takeBytes()
@@ -264,7 +265,7 @@ export class KidOutput implements KidResource, OutputSummary {
     if (line.text === '' && (isFiltered || !this.#settings.isRaw)) return undefined
     if (!this.#settings.isRaw) return line
     const content = isFiltered ? Buffer.from(filteredLine) : writtenBytes
-    return { ...line, bytes: Buffer.concat([content, Buffer.from(ending)]) }
+    return Object.assign(line, { bytes: Buffer.concat([content, ending]) })
   }
 
   #catchErrors(action: () => void): void {

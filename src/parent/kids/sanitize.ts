@@ -12,6 +12,7 @@ const allowedFormatCharacters = String.raw`[\t\xad\u034f\u200c-\u200f\u061c\u060
 const invisibleCharacters = String.raw`[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]`
 
 const invisibleSource = `(${flagEmoji})|(?!${allowedFormatCharacters})${invisibleCharacters}`
+const printableAsciiPattern = /[ -~]*/y
 const colorPattern = new RegExp(colorSequencePattern, 'g')
 const getInvisiblePattern = compileOnFirstUse(invisibleSource)
 const getColorOrInvisible = compileOnFirstUse(`(${colorSequencePattern})|${invisibleSource}`)
@@ -61,11 +62,16 @@ export function stripColors(text: string): string {
  * data.
  */
 export function sanitizeLine(line: string, colors: 'keep' | 'strip'): string {
+  // No match starts with printable ASCII, so the slower Unicode pattern can skip that.
+  printableAsciiPattern.lastIndex = 0
+  printableAsciiPattern.test(line)
+  const searchStart = printableAsciiPattern.lastIndex
+  if (searchStart === line.length) return line
   let result = ''
   let from = 0
   let escapes = 0
   const colorOrInvisible = getColorOrInvisible()
-  colorOrInvisible.lastIndex = 0
+  colorOrInvisible.lastIndex = searchStart
   for (
     let found = colorOrInvisible.exec(line);
     found !== null;

@@ -19,17 +19,18 @@ let integerMarker: string | undefined
  */
 export function parseJsonObject(
   text: string,
-  mapText: (text: string) => string = (each) => each,
+  mapText?: (text: string) => string,
 ): JsonObject | undefined {
   // A failed JSON.parse is slow, and `console.log({ a: 1 })` begins with a brace too.
   if (!/^\{\s*"/.test(text)) return undefined
   try {
     const parsed: unknown = JSON.parse(text)
+    if (mapText === undefined && !needsConversion(parsed, 0)) return parsed as JsonObject
     // Only now, because the pattern takes linear time only on valid JSON.
     const markedText = /[:,[\s]-?\d{16}/.test(text) ? markLongIntegers(text) : text
     return convertValue(
       markedText === text ? parsed : JSON.parse(markedText),
-      mapText,
+      mapText ?? ((each) => each),
       0,
     ) as JsonObject
   } catch {
@@ -49,6 +50,17 @@ export function stringifyWithBigints(value: unknown): string {
     new RegExp(`"${integerMarker}(-?\\d+)"`, 'g'),
     '$1',
   )
+}
+
+/** Whether the value is too deep, or has a number that JSON.parse may have rounded. */
+function needsConversion(value: unknown, depth: number): boolean {
+  if (typeof value === 'number') return Math.abs(value) > Number.MAX_SAFE_INTEGER
+  if (typeof value !== 'object' || value === null) return false
+  if (depth === maxJsonDepth) return true
+  if (Array.isArray(value)) return value.some((item) => needsConversion(item, depth + 1))
+  // Object.values would add 1 us to a line of pino-http.
+  for (const key in value) if (needsConversion((value as JsonObject)[key], depth + 1)) return true
+  return false
 }
 
 function markLongIntegers(text: string): string {

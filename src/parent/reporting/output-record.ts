@@ -36,9 +36,12 @@ export function outputLogLine(
 ): readonly [level: Level, fields: object, text: string] {
   const streamLevel = stream === 'stderr' ? 'warn' : 'info'
   const colors = hasColors ? 'keep' : 'strip'
-  const json = stripColors(unsanitizedText)
-  // JSON escapes may hide control characters. Stack traces keep their newlines.
-  const record = parseJsonObject(json, (each) => sanitizeLines(each, colors))
+  const isUnchanged = unsanitizedText === text
+  const json = isUnchanged || !text.startsWith('{') ? text : stripColors(unsanitizedText)
+  // If sanitizing has not changed the line, only these JSON escapes can hide anything from it.
+  // Tabs are allowed, and stack traces keep their newlines.
+  const isClean = isUnchanged && !(json.includes('\\') && /\\[ubfr]/.test(json))
+  const record = parseJsonObject(json, isClean ? undefined : (each) => sanitizeLines(each, colors))
   if (record === undefined) return [streamLevel, { kid, stream }, hasColors ? coloredText : text]
 
   const namedLevel = parseLevel(record.level)
@@ -53,18 +56,18 @@ export function outputLogLine(
       : minLevel
   const message = [record.msg, record.message].find((each) => typeof each === 'string') ?? ''
 
-  // Drop only what the log line says anyway.
-  const repeatedFields = [
-    ...(namedLevel === level ? ['level'] : []),
-    ...(typeof record.msg === 'string' ? ['msg'] : []),
-    ...(isPinoOrBunyan ? ['time', 'pid', 'hostname'] : []),
-  ]
   const fields: JsonObject = {}
   for (const name of Object.keys(record)) {
-    if (!repeatedFields.includes(name))
-      fields[findUnusedFieldName(name, record, server)] = record[name]
+    // Drop only what the log line says anyway.
+    const isRepeated =
+      (name === 'level' && namedLevel === level) ||
+      (name === 'msg' && typeof record.msg === 'string') ||
+      (isPinoOrBunyan && (name === 'time' || name === 'pid' || name === 'hostname'))
+    if (!isRepeated) fields[findUnusedFieldName(name, record, server)] = record[name]
   }
-  return [level, Object.assign(fields, { kid, stream }), message.replaceAll('\n', '\\x0a')]
+  fields.kid = kid
+  fields.stream = stream
+  return [level, fields, message.replaceAll('\n', '\\x0a')]
 }
 
 /**
