@@ -35,7 +35,9 @@ export class Reporter {
 
   /** Checked for every order and status line, because the level may change at any time. */
   get isTracing(): boolean {
-    return this.log.logger.levelVal <= pinoTraceLevel
+    const { logger } = this.log
+    // A user's logger may have custom levels, with other numbers and without `trace`.
+    return logger.levelVal <= pinoTraceLevel && typeof logger.trace === 'function'
   }
 
   hasListeners(name: keyof PreforkerEvents): boolean {

@@ -77,7 +77,7 @@ function suggestExport(exported: unknown): string {
     .map(([name]) => name)
   const name = names.find((each) => each.startsWith('handle')) ?? names[0]
   if (name === undefined) return ''
-  return `to serve its function ${name}, add "export default ${name}", or in CommonJS "module.exports.default = module.exports.${name}"; `
+  return `to serve its function ${name}, make that the default export: "export default ${name}", or in CommonJS add "module.exports.default = module.exports.${name}"; `
 }
 
 /** A CommonJS module without exports is imported as an empty object. */

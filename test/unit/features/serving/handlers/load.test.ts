@@ -46,7 +46,7 @@ test('loadModule: names what is wrong with a module', async (t) => {
     ['export default {}', /exports nothing; if it is an app that calls listen\(\)/],
     ['export default { listen() {} }', /exports an HTTP app, which needs --protocol http; /],
     ['export default { port: 80 }', /default export that is not a function: object; /],
-    ['export function setup() {}; export function run() {}', /add "export default run"/],
+    ['export function setup() {}; export function run() {}', /"export default run"/],
     [
       'export default { a() {}, handler() {} }',
       /"module.exports.default = module.exports.handler"/,
