@@ -2,7 +2,7 @@
 
 import { pino } from 'pino'
 import { test } from 'tap'
-import { createPreforker } from '../../../dist/index.js'
+import { createPreforker } from 'preforkd'
 import { sendRequest } from '../../support/clients/http.js'
 import { httpApp } from '../../support/harness/server-helpers.js'
 

@@ -60,8 +60,10 @@ export function parentViewViolations(
   for (const text of io.statusPipe.bufferedText.split('\n')) {
     const line = parseStatus(text)
     if (typeof line === 'string') continue
-    if (line.type === 'accepted' || line.type === 'failed' || line.type === 'resume')
-      heldCount += line.count
+    // The connections of an order for the queue start out parked.
+    if (line.type === 'accepted' || line.type === 'failed')
+      heldCount += record.order?.isForRequestQueue ? 0 : line.count
+    else if (line.type === 'resume') heldCount += line.count
     else if (line.type === 'park' || line.type === 'detach') heldCount -= line.count
     else if (line.type === 'done' || line.type === 'cut' || line.type === 'skip') {
       if (line.seq !== PARKED_SEQ) heldCount -= line.count
