@@ -4,7 +4,6 @@ import { resizePoolAndShed } from './capacity.js'
 import { enforceDeadlines } from './deadlines.js'
 import { manageParkedConnections } from './kids/keep-alive.js'
 import { superviseLastJobs } from './kids/last-job.js'
-import { killKid } from './kids/termination.js'
 import { hasAvailableKid, shutDownUnservedListeners } from './listeners/app-listeners.js'
 import { backOffListener, beginAcceptAttempt, scheduleAcceptRetry } from './listeners/backoff.js'
 import type { ListenerState } from './listeners/listener-record.js'
@@ -15,7 +14,8 @@ import {
   switchQueueOrder,
 } from './listeners/newest-first.js'
 import { assignConnections } from './orders/assign-connections.js'
-import { countUnansweredForListener, sendAcceptOrder } from './orders/orders.js'
+import { blameKidsForAnswers } from './orders/blame.js'
+import { sendAcceptOrder } from './orders/orders.js'
 import { sendStandingOrders, standingOrderSizeForIdleKid } from './orders/standing-orders.js'
 import { superviseScheduledRun } from './pool/scheduled-runs.js'
 import { countOpenOrders, type OpenOrders } from './pool-snapshot.js'
@@ -102,19 +102,13 @@ function orderKidsForAllListeners(step: Step, backlogLengths: readonly number[])
 function orderKidsForListener(step: Step, listener: ListenerState, depth: number): number {
   const { state, now } = step
   const { number, findings } = listener
-  for (const suspect of findings.gotEinval) {
-    // If the listener itself was shut down, these kids are not to blame.
-    const kid = depth < 0 ? undefined : state.kids.get(suspect)
-    if (kid !== undefined) killKid(step, kid, 'bad listener', 'its accept failed with EINVAL')
-  }
-  findings.gotEinval.length = 0
+  blameKidsForAnswers(step, listener, depth)
   if (depth < 0) {
     // The once-per-second listener check repairs and reports this.
     backOffListener(step, listener)
     return 0
   }
   if (depth > 0) listener.emptyWakeups = 0
-  if (findings.answeredEmpty.length > 0) countEmptyAnswers(step, listener, depth)
   // An order would outdate a snapshot at once, whereas the rest of a turn without one can reuse it.
   const { openOrderCount, reservedConnections, standingConnections } =
     depth > 0 && step.cachedSnapshot === undefined
@@ -137,23 +131,7 @@ function orderKidsForListener(step: Step, listener: ListenerState, depth: number
     state.settings.maxOrders - openOrderCount,
   )
   findings.hasLateOrder = false
-  const fairShare =
-    waitingCount === 1 ? 0 : Math.floor(waitingCount / poolSnapshot(step).stayingCount)
-  let unservedCount = waitingCount
-  // Connections that neither an existing order nor one of these assignments covers.
-  let spareCount = waitingCount - standingConnections
-  for (const { count } of shares) spareCount -= count
-  for (const { kid, count: share, isForQueue } of shares) {
-    const standingCount =
-      fairShare > share ? standingOrderSizeForIdleKid(state, kid, fairShare, share + spareCount) : 0
-    if (standingCount > share) {
-      spareCount -= standingCount - share
-      sendAcceptOrder(step, kid, number, standingCount, 'standing')
-    } else {
-      unservedCount -= share
-      sendAcceptOrder(step, kid, number, share, isForQueue ? 'queue' : 'plain')
-    }
-  }
+  const unservedCount = sendOrders(step, number, shares, waitingCount, standingConnections)
   if (
     openOrderCount === 0 &&
     unservedCount === waitingCount &&
@@ -165,6 +143,39 @@ function orderKidsForListener(step: Step, listener: ListenerState, depth: number
   return Math.max(0, unservedCount)
 }
 
+/**
+ * Orders each kid for its share, or gives a quick one a larger standing order. That reserves
+ * nothing, so its connections are among the unserved ones, whose number is returned.
+ */
+function sendOrders(
+  step: Step,
+  listener: number,
+  shares: ReturnType<typeof assignConnections>,
+  waitingCount: number,
+  standingConnections: number,
+): number {
+  const fairShare =
+    waitingCount === 1 ? 0 : Math.floor(waitingCount / poolSnapshot(step).stayingCount)
+  let unservedCount = waitingCount
+  // Connections that neither an existing order nor one of these assignments covers.
+  let spareCount = waitingCount - standingConnections
+  for (const { count } of shares) spareCount -= count
+  for (const { kid, count: share, isForQueue } of shares) {
+    const standingCount =
+      fairShare > share
+        ? standingOrderSizeForIdleKid(step.state, kid, fairShare, share + spareCount)
+        : 0
+    if (standingCount > share) {
+      spareCount -= standingCount - share
+      sendAcceptOrder(step, kid, listener, standingCount, 'standing')
+    } else {
+      unservedCount -= share
+      sendAcceptOrder(step, kid, listener, share, isForQueue ? 'queue' : 'plain')
+    }
+  }
+  return unservedCount
+}
+
 function watchListener({ state, effects }: Step, listener: ListenerState): void {
   beginAcceptAttempt(listener)
   // The backlog is empty, so the arrival samples are obsolete.
@@ -174,31 +185,4 @@ function watchListener({ state, effects }: Step, listener: ListenerState): void 
   if (state.phase !== 'running') return
   listener.watched = true
   effects.push({ type: 'watch', listener: listener.number })
-}
-
-/*
- * Counts answers of 0 that came while connections were waiting. One may be bad luck. After three in
- * a row, with other kids accepting from the same backlog in between, the kid is at fault. If no kid
- * accepts, none is blamed.
- */
-function countEmptyAnswers(step: Step, listener: ListenerState, depth: number): void {
-  const { number, findings, accepted } = listener
-  const { reservedConnections } = poolSnapshot(step).orders[number] as OpenOrders
-  for (const kidNumber of findings.answeredEmpty) {
-    const kid = step.state.kids.get(kidNumber)
-    if (kid === undefined || depth === 0) continue
-    const emptyAnswersBefore = kid.emptyAnswers[number] ?? 0
-    if (emptyAnswersBefore > 0 && accepted === kid.acceptedAtLastEmpty[number]) continue
-    const emptyAnswerCount = emptyAnswersBefore + 1
-    kid.emptyAnswers[number] = emptyAnswerCount
-    kid.acceptedAtLastEmpty[number] = accepted
-    listener.hasSuspects = true
-    if (emptyAnswerCount < 3) continue
-    // Kids with late or standing orders may have taken these connections without reporting it yet.
-    if (emptyAnswerCount < 3 + countUnansweredForListener(step.state, number) - reservedConnections)
-      continue
-    const detail = `accepted nothing ${emptyAnswerCount} times in a row while other kids accepted connections`
-    killKid(step, kid, 'accepts nothing', detail)
-  }
-  findings.answeredEmpty.length = 0
 }
