@@ -31,6 +31,7 @@ export const releases = [
   '45a407e8',
   '6969163e',
   '6bff1324',
+  '40f2dc48',
 ] as const
 
 /** It has no admin interface, no messages, and only the entry points for HTTP and SCGI. */

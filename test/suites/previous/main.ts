@@ -5,7 +5,16 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
 import { dirname, join, relative, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -57,7 +66,14 @@ function listUserLevelTests(): string[] {
   return readdirSync('test', { recursive: true, encoding: 'utf8' })
     .map((file) => `test/${file}`)
     .filter((file) => userLevelTests.test(file) && !internalTests.includes(file))
+    .filter(hasChanged)
     .sort()
+}
+
+/** This checkout's own tests run the other files. */
+function hasChanged(file: string): boolean {
+  const current = join(currentCheckout, file)
+  return !existsSync(current) || !readFileSync(current).equals(readFileSync(file))
 }
 
 /** Each file has its own runner, so that one which no longer compiles does not stop the others. */

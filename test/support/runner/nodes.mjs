@@ -24,14 +24,14 @@ function install(version) {
   return join(folder, 'node_modules/node/bin/node')
 }
 
-/** Runs all tests, or the named files, under one version. */
+/** Runs all tests, the named files, or with `--quick` those of `npm test`, under one version. */
 function run(version) {
   const node = install(version)
   const file = join(resultsDir, `${version}.tap`)
   const out = openSync(file, 'w')
   const startedAt = performance.now()
   const named = process.argv.slice(2)
-  const files = named.length > 0 ? named : ['--all']
+  const files = named.length > 0 ? named.filter((each) => each !== '--quick') : ['--all']
   const { status } = spawnSync(node, ['test/support/runner/all.mjs', ...files], {
     stdio: ['ignore', out, 'inherit'],
     env: { ...process.env, TAP: '1', PATH: `${dirname(node)}:${process.env.PATH}` },

@@ -6,7 +6,8 @@
  */
 
 /**
- * Each Node.js version is a check of its own, so that an interrupted run loses less.
+ * Each Node.js version is a check of its own, so that an interrupted run loses less. .ci/run
+ * covers Node.js 20.
  * @param {string | undefined} suitesFolder the checkouts of the third-party test suites
  * @returns {Check[]}
  */
@@ -15,13 +16,14 @@ export function listChecks(suitesFolder) {
   const suitesFlag = suitesFolder === undefined ? [] : ['--suites', suitesFolder]
   return [
     plain('previous'),
-    ...['20', '22', '24', '26'].map((version) => ({
+    ...['22', '24', '26'].map((version) => ({
       name: `nodes-${version}`,
-      suite: ['nodes'],
+      suite: version === '22' ? ['nodes', '--quick'] : ['nodes'],
       env: { NODES: version },
     })),
     plain('conformance'),
     { name: 'third-party', suite: ['conformance', '--apps', '', ...suitesFlag] },
+    ...['explore', 'operators'].map(plain),
     ...['drain', 'distant', 'faults', 'posix', 'sanitize', 'programs'].map(plain),
   ]
 }
