@@ -3,6 +3,7 @@
 import { test } from 'tap'
 import { Bench } from './bench.js'
 import type { App } from './candidates.js'
+import { LineCounter } from './line-kinds.js'
 import { repeatHarmedCases } from './measure/harm.js'
 import { sumYoungGenerationsMb } from './measure/memory.js'
 import { fullPlan, quickPlan } from './plan.js'
@@ -70,4 +71,12 @@ void test('bench: the young generations are the latest ones of the threads that 
   const mb = 2 ** 20
   const records = [`7 0 ${mb}`, `7 1 ${2 * mb}`, `8 0 ${64 * mb}`, `7 0 ${4 * mb}`, '7 1 9']
   t.equal(sumYoungGenerationsMb(records.join('\n'), [7]), 6, 'without a line that is cut off')
+})
+
+void test('bench: log lines are counted across reads, and a gap or a repeat fails', async (t) => {
+  const counter = new LineCounter()
+  for (const piece of ['<7-1>\n<8-1>\nother\n<7', '-2>', '\n']) counter.add(piece)
+  t.equal(counter.count, 3)
+  t.throws(() => counter.add('<7-4>\n'), /line 4 of pid 7 came in place of line 3/)
+  t.throws(() => counter.add('<8-1>\n'), /line 1 of pid 8 came in place of line 2/)
 })

@@ -1,10 +1,19 @@
 /** Runs an unmodified app under each of the servers that are compared, with default settings. */
 
-import { execFile } from 'node:child_process'
-import { cpSync, existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { execFile, execFileSync } from 'node:child_process'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { computePoolLimits } from '../../src/options/parse.js'
 import { usableCpus } from '../../src/system/processes/cgroups.js'
+import { readOrEmpty } from '../../src/system/processes/proc.js'
 import { root } from '../integration/docs/pages.js'
 import { buildNext } from '../suites/programs/folder.js'
 import { resolveEndpoint } from '../support/clients/tcp.js'
@@ -41,6 +50,10 @@ export interface AppSpec {
   readonly workers: number
   /** Further flags for preforkd. */
   readonly flags?: readonly string[]
+  /** Further variables for the app. */
+  readonly env?: Readonly<Record<string, string>>
+  /** Appends the workers' stdout to the app's `outputFile`. */
+  readonly logsToFile?: boolean
   /** A configuration file for preforkd, which then ignores all of the above. */
   readonly options?: object
   /** Runs the server at the near end of this link. preforkd then needs `options`. */
@@ -55,6 +68,8 @@ export interface App {
   readonly ports: readonly number[]
   /** Where the workers write if they load served/young-generation.mjs. */
   readonly youngGenerationFile: string
+  /** Exists only with `logsToFile`. */
+  readonly outputFile: string
   /** From the start of the command until all workers listened. */
   readonly startMs: number
   /** All its processes, starting with the supervisor. */
@@ -75,6 +90,8 @@ interface Commands {
   /** What runs `start` instead of node. */
   readonly program?: string
   readonly start: readonly string[]
+  /** Starts the app, once the daemon that `start` runs has created its socket. */
+  readonly client?: { readonly socket: string; readonly args: readonly string[] }
   /** Its workers do not report that they listen, so it is up once its port is open. */
   readonly hasSilentWorkers?: boolean
   /** Without a command, SIGHUP reloads. */
@@ -89,6 +106,8 @@ const noTelemetry = {
   PM2_DISCRETE_MODE: 'true',
   PM2_DISABLE_VERSION_CHECK: 'true',
 }
+
+const outputName = 'output.log'
 
 const fifoFlags = ['--queue-order', 'fifo']
 
@@ -167,6 +186,14 @@ function commandsOf(
       }
     }
     case 'pm2': {
+      if (spec.logsToFile) {
+        // The real daemon, because pm2-runtime would also print each line.
+        const app = ['server.js', '-i', `${workers}`, '--merge-logs', '--output', outputName]
+        return {
+          start: [findBin('pm2/lib/Daemon.js')],
+          client: { socket: 'pm2/rpc.sock', args: [findBin('pm2/bin/pm2'), 'start', ...app] },
+        }
+      }
       // Like `pm2 start`, but in the foreground.
       const runtime = [findBin('pm2/bin/pm2-runtime'), 'start', '--no-auto-exit']
       return {
@@ -232,11 +259,12 @@ export async function startApp(
   const portCount = server === 'ports' ? spec.workers : 1
   const port = await freePorts(portCount)
   const commands = commandsOf(server, spec, port, packagesFolder, preforkdCli)
-  const { program = process.execPath, start, reload, stopSignal } = commands
+  const { program = process.execPath, start, client, reload, stopSignal } = commands
   const ports = Array.from({ length: portCount }, (_, index) => port + index)
   const folder = createProject(packagesFolder, spec, port)
   const env = {
     ...noTelemetry,
+    ...spec.env,
     PATH: searchPath,
     NODE_ENV: 'production',
     LISTENING_FILE: join(folder, 'listening'),
@@ -249,6 +277,8 @@ export async function startApp(
   }
 
   const prefix = spec.link === undefined ? [] : ['nsenter', ...spec.link.near]
+  if (spec.logsToFile) prefix.push('sh', '-c', `exec "$0" "$@" >>${outputName} 2>&1`)
+  if (client !== undefined) mkdirSync(env.PM2_HOME)
   const startedAt = performance.now()
   const programs = ports.map((each) =>
     startProgram([...prefix, program, ...start], { ...env, APP_PORT: `${each}` }, folder),
@@ -268,10 +298,16 @@ export async function startApp(
     return statSync(env.LISTENING_FILE).size >= workers
   }
   try {
+    if (client !== undefined) {
+      await waitUntil(() => existsSync(join(folder, client.socket)), 'the daemon', startTimeoutMs)
+      const options = { cwd: folder, env: { ...env, APP_PORT: `${port}` }, timeout: startTimeoutMs }
+      execFileSync(process.execPath, client.args, options)
+    }
     await waitUntil(areAllListening, `${workers} workers to listen`, startTimeoutMs)
   } catch (error) {
+    const output = supervisor.outputTail + readOrEmpty(join(folder, outputName))
     await stop()
-    throw new Error(`${(error as Error).message}:\n${supervisor.outputTail}`)
+    throw new Error(`${(error as Error).message}:\n${output}`)
   }
 
   return {
@@ -279,6 +315,7 @@ export async function startApp(
     port,
     ports,
     youngGenerationFile: env.YOUNG_GENERATION_FILE,
+    outputFile: join(folder, outputName),
     startMs: performance.now() - startedAt,
     pids,
     cpuTimeUs: () => 1_000 * cpuMs(pids()),

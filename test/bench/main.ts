@@ -20,7 +20,9 @@ import { measureDistant } from './measure/distant.js'
 import { measureHarm } from './measure/harm.js'
 import { measureLatency } from './measure/latency.js'
 import { measureLightLoad } from './measure/light-load.js'
+import { measureLogLines } from './measure/log-lines.js'
 import { measureMemory } from './measure/memory.js'
+import { measureOrdinary } from './measure/ordinary.js'
 import { measureOverload } from './measure/overload.js'
 import { measurePerClient } from './measure/per-client.js'
 import { measureHerd, measureParent } from './measure/pool-sizes.js'
@@ -70,7 +72,7 @@ npm run bench -- SECTION     prints one of: ${sectionNames.join(', ')}
                   figures on other pages
   --render        with SECTION, uses the figures of its last run instead of measuring
 
-Needs Linux, nginx, wrk and an idle machine. Watt needs Node.js 22 or later.
+Needs Linux, nginx, wrk, Redis and an idle machine. Watt needs Node.js 22 or later.
 tcpserver and Net::Server are skipped if they are not installed, and the
 section distant is skipped without root.
 `
@@ -80,6 +82,8 @@ const benchmarks: Readonly<Record<SectionName, (bench: Bench) => Promise<void>>>
   harm: measureHarm,
   latency: measureLatency,
   deploys: measureDeploys,
+  ordinary: measureOrdinary,
+  'log-lines': measureLogLines,
   throughput: measureThroughput,
   pool: measurePool,
   fresh: measureFirstSeconds,

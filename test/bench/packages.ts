@@ -18,6 +18,8 @@ export function installPackages(): string {
       wattpm: wattVersion,
       '@platformatic/node': wattVersion,
       express: '5.3.0',
+      ioredis: '6.2.0',
+      'pino-http': '11.0.0',
       next: '16.5.2',
       react: '19.3.1',
       'react-dom': '19.3.1',

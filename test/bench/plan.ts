@@ -42,6 +42,19 @@ export interface Plan {
     /** From the start of the reload. */
     readonly seconds: number
   }
+  /** For each server at each rate. */
+  readonly ordinary: {
+    readonly warmUpSeconds: number
+    readonly rounds: number
+    readonly seconds: number
+  }
+  readonly logLines: {
+    readonly warmUpLines: number
+    readonly rounds: number
+    /** In one turn, from all workers together. */
+    readonly lines: number
+    readonly floodLines: number
+  }
   readonly throughput: {
     readonly rounds: number
     /** How often each server gets its turn in a round, and for how long. */
@@ -85,6 +98,8 @@ export const fullPlan: Plan = {
   harm: { rounds: 3, workloads: workloadNames },
   latency: { rounds: 7, seconds: 2, settleSeconds: 5 },
   deploys: { rounds: 3, seconds: 10 },
+  ordinary: { warmUpSeconds: 20, rounds: 7, seconds: 3 },
+  logLines: { warmUpLines: 40_000, rounds: 11, lines: 10_000, floodLines: 1_000_000 },
   throughput: {
     rounds: 7,
     slices: 12,
@@ -119,6 +134,8 @@ export const quickPlan: Plan = {
   harm: { rounds: 1, workloads: workloadNames },
   latency: { rounds: 1, seconds: 1, settleSeconds: 1 },
   deploys: { rounds: 1, seconds: 3 },
+  ordinary: { warmUpSeconds: 1, rounds: 1, seconds: 1 },
+  logLines: { warmUpLines: 10_000, rounds: 1, lines: 10_000, floodLines: 20_000 },
   throughput: { rounds: 1, slices: 2, sliceMs: 500, warmUpRequests: { 'keep-alive': 1, new: 1 } },
   pool: { rounds: 1, seconds: 2 },
   fresh: { rounds: 1, seconds: 1 },

@@ -41,6 +41,8 @@ export const sectionNames = [
   'harm',
   'latency',
   'deploys',
+  'ordinary',
+  'log-lines',
   'throughput',
   'pool',
   'fresh',

@@ -11,6 +11,8 @@ export interface Route {
   readonly servers: readonly Server[]
   /** Makes this a repeat of that route, while other processes keep every CPU core busy. */
   readonly quietRoute?: Route
+  /** In the latency benchmark, this replaces `queryWaitMs`. */
+  readonly waitMs?: number
 }
 
 /** preforkd without any option for its pool or its slots. */
@@ -44,6 +46,7 @@ export const latencyRoutes = {
     servers: [...proxiedServers, 'before'],
   },
   direct: { title: 'No proxy, new connections', nginxWorkers: 0, servers: measuredServers },
+  noWait: { title: 'No proxy, without the wait', nginxWorkers: 0, servers: mainServers, waitMs: 0 },
 } satisfies Record<string, Route>
 
 /** The README shows these. */
@@ -61,7 +64,10 @@ export const allLatencyRoutes: readonly Route[] = [
   ),
 ]
 
-/** A fast request that takes longer has most likely waited behind one that blocks. */
+/** Each request of the latency benchmark first waits this long, as for a query. */
+export const queryWaitMs = 10
+
+/** A fast request that takes this much longer than its wait was most likely behind a slow one. */
 export const delayedAfterMs = 10
 
 /** The single rounds of a route. Its title alone names all its requests together. */
@@ -74,7 +80,7 @@ export const latencyPercentiles = [50, 75, 90, 95, 99] as const
 /** The scheduling policy of node:cluster makes no difference to a deploy. */
 export const deployServers = mainServers.filter((server) => server !== 'cluster-none')
 
-/** The default pools, the servers of the README's table, and the other build. */
+/** The default pools, one scheduling policy of node:cluster, its peers, and the other build. */
 export const memoryServers: readonly Server[] = [...defaultPools, ...deployServers, 'before']
 
 export const releases = {
@@ -82,6 +88,15 @@ export const releases = {
   crash: { title: 'Release crashes at start', file: 'release-crash.mjs' },
   good: { title: 'Good release', file: 'release-good.mjs' },
 } as const
+
+export const ordinaryServers = measuredServers.filter((server) => server !== 'watt')
+
+/** In requests/s. The high rate comes first, because it gets V8 to optimize sooner. */
+export const ordinaryRates = { high: 1_000, low: 200 } as const
+
+export function rateScenario(perSecond: number): string {
+  return `${perSecond.toLocaleString('en-US')} requests/s`
+}
 
 /** The server to which throughput is compared. */
 export const baseline = 'cluster-none' satisfies Server

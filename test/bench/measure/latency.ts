@@ -20,6 +20,7 @@ import {
   delayedAfterMs,
   latencyPercentiles,
   mainLatencyRoutes,
+  queryWaitMs,
   type Route,
   roundsScenario,
 } from '../scenarios.js'
@@ -30,19 +31,19 @@ const perSecond = 200
 const slowShare = 0.1
 
 /** All servers get the same arrivals in a round. */
-function arrivalsOf(round: number, seconds: number): Arrival[] {
+function arrivalsOf({ waitMs = queryWaitMs }: Route, round: number, seconds: number): Arrival[] {
   const random = seededRandom(round + 1)
   return generateArrivals([{ perSecond, seconds }], random, () =>
-    random() < slowShare ? 'GET /slow' : 'GET /',
+    random() < slowShare ? `GET /slow/${waitMs}` : `GET /fast/${waitMs}`,
   )
 }
 
-function summarize(outcomes: readonly Outcome[]): Figures {
-  const latencies = latenciesMs(outcomes.filter(({ request }) => request === 'GET /'))
+function summarize({ waitMs = queryWaitMs }: Route, outcomes: readonly Outcome[]): Figures {
+  const latencies = latenciesMs(outcomes.filter(({ request }) => request.includes('/fast/')))
   const percentiles = latencyPercentiles.map((p) => [`p${p}Ms`, percentile(latencies, p / 100)])
   return {
     ...Object.fromEntries(percentiles),
-    delayedShare: latencies.filter((ms) => ms > delayedAfterMs).length / latencies.length,
+    delayedShare: latencies.filter((ms) => ms > waitMs + delayedAfterMs).length / latencies.length,
     failed: countFailures(outcomes),
   }
 }
@@ -60,13 +61,13 @@ async function measureRoute(bench: Bench, route: Route, apps: readonly App[]): P
   // One at a time, because servers that wait for the same CPU cores delay each other.
   for (let round = 0; round < roundCount; round++) {
     await bench.measureInTurns(roundsScenario(route), round, apps, async (app) => {
-      const outcomes = await offerLoad(app.port, arrivalsOf(round, seconds))
+      const outcomes = await offerLoad(app.port, arrivalsOf(route, round, seconds))
       allOutcomes.get(app)?.push(...outcomes)
-      return summarize(outcomes)
+      return summarize(route, outcomes)
     })
   }
   await bench.measureInTurns(route.title, 0, apps, async (app) =>
-    summarize(allOutcomes.get(app) ?? []),
+    summarize(route, allOutcomes.get(app) ?? []),
   )
 }
 
@@ -77,15 +78,16 @@ function occupyAllCores() {
 
 export async function measureLatency(bench: Bench): Promise<void> {
   const { rounds, settleSeconds } = bench.plan.latency
-  const settle = ({ server, port }: App) =>
-    bench.attempt(server, () => offerLoad(port, arrivalsOf(rounds, settleSeconds)))
+  const settle = (route: Route, { server, port }: App) =>
+    bench.attempt(server, () => offerLoad(port, arrivalsOf(route, rounds, settleSeconds)))
   const warmUp = async ({ ports }: App) => {
     const count = (1_000 * bench.plan.warmUpSeconds) / ports.length
     for (const port of ports) await sendRequests(port, count, 16)
   }
 
   // The routes share the apps, each time behind a new nginx.
-  const start = (server: Server) => bench.startApp(server, { file: 'express.mjs', workers: 4 })
+  const start = (server: Server) =>
+    bench.startApp(server, { file: 'wait-and-block.mjs', workers: 4 })
   const allServers = [...new Set(allLatencyRoutes.flatMap(({ servers }) => servers))]
   await bench.withApps(allServers, start, async (apps) => {
     for (const app of apps) await bench.attempt(app.server, () => warmUp(app))
@@ -102,7 +104,7 @@ export async function measureLatency(bench: Bench): Promise<void> {
       await bench.withApps(running, startFront, async (fronts) => {
         const spinners = route.quietRoute === undefined ? [] : occupyAllCores()
         try {
-          await Promise.all(fronts.map(settle))
+          await Promise.all(fronts.map((front) => settle(route, front)))
           await measureRoute(bench, route, fronts)
         } finally {
           for (const spinner of spinners) await stopProgram(spinner)

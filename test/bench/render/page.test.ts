@@ -90,6 +90,20 @@ const results: Results = {
       sample('Release answers 500', 'pm2', deploy(1_800, 0, 0)),
       sample('Good release', 'pm2', deploy(0, 0.5, 0.5)),
     ),
+    ordinary: section(
+      sample('200 requests/s', 'preforkd', {
+        cpuUs: 900,
+        supervisorUs: 250,
+        wakeups: 2.5,
+        p50Ms: 12,
+      }),
+      sample('200 requests/s', 'cluster-rr', { cpuUs: 600 }),
+    ),
+    'log-lines': section(
+      sample('Text', 'preforkd', { supervisorUs: 10, cpuUs: 15 }),
+      sample('Text', 'pm2', { supervisorUs: 20, cpuUs: 40 }),
+      sample('flood', 'preforkd', { perSecond: 30_000 }),
+    ),
     throughput: section(
       ...rounds('preforkd', [10_000, 40_000, 33_000, 20_000, 60_000]),
       ...rounds('default', [18_000, 36_000, 27_000]),
@@ -149,7 +163,7 @@ const emptyResults: Results = { ...results, sections: {} }
 const collapseSpaces = (text = '') => text.replaceAll(/\s+/g, ' ')
 
 const expectations: readonly [block: string, title: string, text: string][] = [
-  ['method', 'the date and the duration', 'on 2026-01-02 and took 16 min'],
+  ['method', 'the date and the duration', 'on 2026-01-02 and took 18 min'],
   ['method', 'the machine, in ASCII', '2 CPU cores (Chip 9). It used Node.js 22.1.0.'],
   ['overload', 'the capacity', 'The capacity is 46.5 requests/s'],
   ['overload', 'a server that copes', '| preforkd | - | - | - | 87%, 123 ms | 0.4 s |'],
@@ -167,6 +181,9 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ],
   ['latency', 'failed requests', '| Watt | 1.0 | 30.0 | 1,235 | - | - | 3 |'],
   ['pool', 'ratios to the fixed pool', '| 12 / 16 | 0.80 (0.80-0.80) | 0.75 (0.75-0.75) | 0 / 7 |'],
+  ['ordinary', 'the costs', '| preforkd | 900 | 1.50 (1.50-1.50) | 250 | 2.50 | 12.0 | - |'],
+  ['log-lines', 'the costs', '| Text | 10.0 | 20.0 | 0.50 (0.50-0.50) | 15.0 / 40.0 |'],
+  ['log-lines', 'the flood', 'in order, at 30,000 lines/s'],
   ['fresh', 'the rate', '| preforkd | 1,500 |'],
   ['deploys', 'a rejected release', '| preforkd | 12 of 2,000 (old release) | - | - |'],
   ['deploys', 'an outage', '| pm2 | 1,800 of 2,000 (errors) |'],
@@ -197,12 +214,12 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ['herd-headline', 'CPU time', '0.30 ms with preforkd, 0.40 in the herd'],
   ['parent', 'the growth', '| 50 | - | 60 | - | | Ratio to 8 kids | - | - | 1.20 (1.20-1.20) |'],
   ['light-load', 'CPU time and latency', '| preforkd | 457 | 120 | 1.14 (1.14-1.14) | 0.50 |'],
-  ['headlines', 'goodput', 'without a proxy | 87% | - | 0% | - |'],
-  ['headlines', 'delayed requests', 'behind nginx | 4% | - | - | - |'],
-  ['headlines', 'the cost of a request', 'microseconds | 20.0 | - | - | 20.0 |'],
-  ['headlines', 'lost requests', 'answers 500 | 12 | - | 1,800 | - |'],
-  ['headlines', 'throughput', 'Fastify throughput, keep-alive | 0.90 | - | - | 0.25 |'],
-  ['headlines', 'peak memory', 'Express workers | - | - | - | 410 |'],
+  ['headlines', 'goodput', 'without a proxy | 87% | - | - | 0% | - |'],
+  ['headlines', 'delayed requests', 'behind nginx | 4% | - | - | - | - |'],
+  ['headlines', 'the cost of a request', 'ordinary app | 900 | 600 | - | - | - |'],
+  ['headlines', 'lost requests', 'answers 500 | 12 | - | - | 1,800 | - |'],
+  ['headlines', 'throughput', 'Fastify throughput, keep-alive | 0.90 | - | 1.00 | - | 0.25 |'],
+  ['headlines', 'peak memory', 'Express workers | - | - | - | - | 410 |'],
 ]
 
 void test('bench rendering: each block shows the figures of its samples', async (t) => {
@@ -258,7 +275,7 @@ void test('bench rendering: failed requests have a column only if the servers di
     })
     return collapseSpaces(`${memory}${headlines}`)
   }
-  t.match(render(0), /Workers \| \|.* Failed requests: 0\. .* workers( \| 2){4} \|/)
+  t.match(render(0), /Workers \| \|.* Failed requests: 0\. .* workers \| 2 \| 2 \| - \| 2 \| 2 \|/)
   t.match(render(9), /Workers \| Failed requests \|.* 9 \|.* 2 \(failed requests: 9\)/)
 })
 

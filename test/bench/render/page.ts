@@ -2,6 +2,7 @@
 
 import { markdownTable, wrapText } from '../../integration/docs/markdown.js'
 import {
+  mainServers,
   type Results,
   type SectionName,
   type Server,
@@ -12,11 +13,12 @@ import {
   baseline,
   defaultPools,
   delayedAfterMs,
-  deployServers,
   latencyPercentiles,
   latencyRoutes,
+  ordinaryRates,
   overloadRoutes,
   type Route,
+  rateScenario,
   releases,
   spikeScenario,
 } from '../scenarios.js'
@@ -25,15 +27,7 @@ import { renderClassicHeadline, renderPerClientHeadline } from './classic.js'
 import { formatVerdict, renderControl, renderNoiseWarning } from './noise.js'
 import { drawPlot } from './plot.js'
 import { renderHerdHeadline } from './pool-sizes.js'
-import {
-  formatMeasure,
-  formatNumber,
-  formatPercent,
-  listServers,
-  median,
-  noFigure,
-  Series,
-} from './samples.js'
+import { formatNumber, formatPercent, listServers, median, noFigure, Series } from './samples.js'
 import { sectionRenderers } from './sections.js'
 
 /**
@@ -113,7 +107,7 @@ function renderWarnings({ plan, sections }: Results): string[] {
   return warnings.length === 0 ? [] : [wrapText(`**Warning:** ${warnings.join(' ')}`)]
 }
 
-const headlineHead = ['Benchmark', ...deployServers.map((server) => serverNames[server]), 'Control']
+const headlineHead = ['Benchmark', ...mainServers.map((server) => serverNames[server]), 'Control']
 
 const headlineTablePattern = /(?<=bench: headlines\..*\n\n)(\|.*\n)+/
 
@@ -142,7 +136,7 @@ function headlineRows(results: Results): string[][] {
     ours: Server = 'preforkd',
   ) => [
     title,
-    ...deployServers.map((server) =>
+    ...mainServers.map((server) =>
       format(new Series(results, section, scenario, server === 'preforkd' ? ours : server)),
     ),
     formatVerdict(results.sections[section]),
@@ -153,7 +147,7 @@ function headlineRows(results: Results): string[][] {
     return row(title, 'throughput', traffic.title, format, ours)
   }
   const latencyRow = (where: string, route: Route) =>
-    row(`Fast requests over ${delayedAfterMs} ms, ${where}`, 'latency', route.title, (series) =>
+    row(`Requests delayed over ${delayedAfterMs} ms, ${where}`, 'latency', route.title, (series) =>
       formatPercent(series.median('delayedShare')),
     )
   return [
@@ -174,11 +168,10 @@ function headlineRows(results: Results): string[][] {
     throughputRow('TCP echo throughput, new connections', traffics.echo, 'handler'),
     throughputRow('Fastify throughput, keep-alive', traffics.fastify, 'default'),
     row(
-      'CPU time of such a request, in microseconds',
-      'throughput',
-      traffics.fastify.title,
-      (series) => formatMeasure(series.median('cpuUs')),
-      'default',
+      'CPU microseconds per request of an ordinary app',
+      'ordinary',
+      rateScenario(ordinaryRates.low),
+      (series) => formatNumber(series.median('cpuUs')),
     ),
     row('Peak memory in MB, with 4 Express workers', 'memory', 'express', (series) => {
       const failed = series.sum('failed')

@@ -1,6 +1,7 @@
 /** Renders the results of each benchmark as Markdown. Pure. */
 
 import { markdownTable, wrapText } from '../../integration/docs/markdown.js'
+import { floodScenario, lineKinds, pinoHttpLines } from '../line-kinds.js'
 import {
   measuredServers,
   type Results,
@@ -11,14 +12,16 @@ import {
 import {
   allLatencyRoutes,
   baseline,
-  delayedAfterMs,
   deployServers,
   freshServers,
   memoryServers,
+  ordinaryRates,
+  ordinaryServers,
   overloadRoutes,
   poolClientCount,
   poolLoads,
   type Route,
+  rateScenario,
   releases,
   roundsScenario,
   spikeScenario,
@@ -95,15 +98,7 @@ function renderOverload(results: Results): string[] {
 
 function renderLatency(results: Results): string[] {
   const { seconds, settleSeconds } = results.plan.latency
-  const head = [
-    'p50 in ms',
-    'p90',
-    'p99',
-    `Over ${delayedAfterMs} ms`,
-    'p90 of a round',
-    'Failed requests',
-    'Rounds',
-  ]
+  const head = ['p50 in ms', 'p90', 'p99', 'Delayed', 'p90 of a round', 'Failed requests', 'Rounds']
   const tables = allLatencyRoutes.map((route) =>
     serverTable([route.title, ...head], listServers(results, route.servers), (server) => {
       const all = new Series(results, 'latency', route.title, server)
@@ -139,8 +134,8 @@ function describeBusyMachine(results: Results, route: Route): string[] {
     )
     return `from ${from} to ${to} for ${serverNames[server]}`
   })
-  const text = `${quietRoute.title}: with the same arrivals, the busy machine takes the share over
-    ${delayedAfterMs} ms ${changes.join(', ')}.`
+  const text = `${quietRoute.title}: with the same arrivals, the busy machine takes the delayed
+    share ${changes.join(', ')}.`
   return [wrapText(text)]
 }
 
@@ -171,6 +166,64 @@ function renderDeploys(results: Results): string[] {
     ${results.plan.deploys.rounds} rounds, and the others one. The table covers the first ${seconds} s of each deploy. The parentheses say what
     clients got in the last of those seconds, so "errors" means that the count was still rising.`
   return [wrapText(caption), table]
+}
+
+function renderOrdinary(results: Results): string[] {
+  const { warmUpSeconds, rounds, seconds } = results.plan.ordinary
+  const ratio = `Ratio to ${serverNames['cluster-rr']}`
+  const head = ['CPU per request, us', ratio, 'Supervisor, us', 'Its wakeups', 'p50 in ms', 'p99']
+  const tables = [ordinaryRates.low, ordinaryRates.high].map(rateScenario).map((scenario) => {
+    const seriesOf = (server: Server) => new Series(results, 'ordinary', scenario, server)
+    return serverTable([scenario, ...head], listServers(results, ordinaryServers), (server) => {
+      const series = seriesOf(server)
+      return [
+        formatNumber(series.median('cpuUs')),
+        formatQuartiles(
+          server === 'cluster-rr' ? [] : series.ratiosTo(seriesOf('cluster-rr'), 'cpuUs'),
+        ),
+        formatNumber(series.median('supervisorUs')),
+        formatNumber(series.median('wakeups'), 2),
+        ...['p50Ms', 'p99Ms'].map((figure) => formatMeasure(series.median(figure))),
+      ]
+    })
+  })
+  const caption = `Each server warms up for ${warmUpSeconds} s at each rate, the higher one first.
+    Rounds: ${rounds}, of ${seconds} s, each after 1 s in which nginx reconnects.`
+  return [wrapText(caption), ...tables]
+}
+
+function renderLogLines(results: Results): string[] {
+  const { warmUpLines, rounds, lines, floodLines } = results.plan.logLines
+  const others = listServers(results, ['pm2', 'before'])
+  const head = [
+    'CPU per line, us',
+    'Parent',
+    "pm2's daemon",
+    ...others.map((server) => `Ratio to ${serverNames[server]}`),
+    'With workers, preforkd / pm2',
+  ]
+  const rows = lineKinds.map(({ title }) => {
+    const seriesOf = (server: Server) => new Series(results, 'log-lines', title, server)
+    const ours = seriesOf('preforkd')
+    const formatBoth = (figure: string) =>
+      [ours, seriesOf('pm2')].map((series) => formatMeasure(series.median(figure)))
+    return [
+      title,
+      ...formatBoth('supervisorUs'),
+      ...others.map((server) => formatQuartiles(ours.ratiosTo(seriesOf(server), 'supervisorUs'))),
+      formatBoth('cpuUs').join(' / '),
+    ]
+  })
+  const caption = `Rounds: ${rounds}, of ${formatNumber(lines)} lines or of 1 s at the given rate,
+    after at least ${formatNumber(warmUpLines)} lines to warm up.`
+  const flood = new Series(results, 'log-lines', floodScenario, 'preforkd')
+  const verdict = `In one further run, all ${formatNumber(floodLines)} lines of ${pinoHttpLines.title}
+    arrived, each kid's in order, at ${formatNumber(flood.median('perSecond'))} lines/s.`
+  return [
+    wrapText(caption),
+    markdownTable(head, rows),
+    ...(flood.rounds > 0 ? [wrapText(verdict)] : []),
+  ]
 }
 
 function throughputTable(
@@ -357,6 +410,8 @@ export const sectionRenderers: Readonly<Record<SectionName, (results: Results) =
   harm: renderHarm,
   latency: renderLatency,
   deploys: renderDeploys,
+  ordinary: renderOrdinary,
+  'log-lines': renderLogLines,
   throughput: renderThroughput,
   pool: renderPool,
   fresh: renderFirstSeconds,
