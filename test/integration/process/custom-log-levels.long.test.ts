@@ -1,8 +1,8 @@
 /** A user's pino logger need not have the level `trace`. */
 
 import { pino } from 'pino'
-import { test } from 'tap'
 import { createPreforker } from 'preforkd'
+import { test } from 'tap'
 import { sendRequest } from '../../support/clients/http.js'
 import { httpApp } from '../../support/harness/server-helpers.js'
 
