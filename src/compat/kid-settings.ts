@@ -76,6 +76,7 @@ const legacyDefaults = {
   preload: 'off',
   resetOnFailure: 'off',
   readyTimeout: 10_000,
+  servesOneConnection: false,
   accessLogExclude: [],
   overload: 'graceful',
   maxKids: 1,

@@ -58,7 +58,7 @@ export interface KidSettings extends Pick<Options, OptionNamesReadBy<'kid'>>, Cr
    */
   readonly renews: boolean
   /** Whether `maxConnections` is 1. */
-  readonly servesOneConnection?: boolean
+  readonly servesOneConnection: boolean
   /** How long a slot is reserved for an order. */
   readonly lateAfter: number
   /** Whether to forbid core dumps, and ptrace by processes of the same user. */

@@ -45,7 +45,7 @@ export interface KidStatus {
   readonly hasSlotLimit?: boolean
   /** Connections that are kept alive without a slot. */
   readonly parked: number
-  /** Requests that are waiting in the kid, for a slot or in its LIFO queue. Approximate. */
+  /** Requests that are waiting in the kid, for a slot or in its LIFO queue, approximately. */
   readonly waiting: number
   /** Detached connections, which stay open without a slot. */
   readonly detached: number

@@ -31,6 +31,7 @@ test('ActionExecutor: a deferred kill is reported before the exit, even if the k
     }),
     dispatch: (event: unknown) => void dispatchedEvents.push(event),
     requestTurn: () => {},
+    getKidActivity: () => ({}),
     beforeKill: () => {},
   } as unknown as ActionsHost
   const callbacks = {
@@ -143,6 +144,7 @@ function recordActions() {
     listeners: [listener],
     prepareSpawn: (numbers: KidIdentifiers) => numbers,
     dispatch: ({ type }: Event) => calls.push(`dispatch ${type}`),
+    getKidActivity: () => ({}),
     beforeKill: record('beforeKill'),
   }
   const callbacks = {
