@@ -271,11 +271,8 @@ export class Checks {
       if (order === undefined || stage === 'killed' || now - order.timeoutStartedAt <= limitMs)
         continue
       if (this.#misbehavingKids.has(number)) continue
-      const { previousTurnAt = now, isStopped } =
-        processes.get(alive.get(number) as SimulatedKid) ?? {}
-      // A stopped kid is spared while other kids take the clients.
-      if (own.mayMissOrderTimeout && (isStopped || previousTurnAt <= order.timeoutStartedAt))
-        continue
+      const previousTurnAt = processes.get(alive.get(number) as SimulatedKid)?.previousTurnAt ?? now
+      if (own.mayMissOrderTimeout && previousTurnAt <= order.timeoutStartedAt) continue
       this.faults.push(`kid ${number} lives and has not answered order ${order.seq}`)
     }
   }
