@@ -269,6 +269,8 @@ t.test('examples/rate-limit: counts requests across all kids', async (t) => {
 
 t.test('examples/socket.io: broadcasts to the clients of all kids', async (t) => {
   const poolFlags = ['--protocol', 'http', '--kids', '2', '--pick', 'fair', '--messages', 'on']
+  // On a busy machine, a late order would let the other kid take both clients.
+  poolFlags.push('--late-after', 'never', '--accept-timeout', '1m')
   const server = await startExample(t, [...handlerFlags('socket.io'), ...poolFlags])
   const url = `http://127.0.0.1:${portOf(server)}`
   const clients = [1, 2].map(() => io(url, { transports: ['websocket'], forceNew: true }))
