@@ -74,23 +74,36 @@ export function computeDrainDeadlines(facts: DrainInputs): DrainDeadlines {
   const closeReserveMs = facts.hasShutdownCode
     ? Math.min(maxCleanupReserveMs, timeoutMs / 4)
     : Math.min(maxExitReserveMs, timeoutMs / 10)
-  // Shutdown code runs after the last socket, and must not lose all its time to one client.
-  const stallMs = facts.hasShutdownCode ? timeoutMs / 2 : timeoutMs
   const closeDeadline = killDeadline - closeReserveMs
   const halfTimeAt = killDeadline - timeoutMs / 2
-  const lingerDeadline = facts.hasShutdownCode ? halfTimeAt : closeDeadline
+  const { slow, stalled } = findOutputDeadlines(facts, halfTimeAt, closeDeadline)
   return {
     workDeadline: Math.max(responseWorkEndsAt, Math.min(rawDeadline, rawWorkEndsAt)),
     timersDeadline: isExitUrgent ? Math.max(responseWorkEndsAt, rawWorkEndsAt) : signalDeadline,
     longPollsDeadline: Math.min(signalDeadline, startedAt + (isExitUrgent ? 0 : longPollGraceMs)),
     rawDeadline,
-    stallDeadline: Math.min(signalDeadline, startedAt + (isExitUrgent ? 0 : stallMs)),
+    stallDeadline: Math.min(signalDeadline, stalled),
     signalDeadline,
     closeDeadline,
     exitDeadline: killDeadline - Math.min(maxTeardownReserveMs, timeoutMs / 10),
-    lingerDeadline: facts.isBlockingClients ? startedAt : lingerDeadline,
+    lingerDeadline: slow,
     graceDeadline: facts.hasAppDrainGrace ? halfTimeAt : closeDeadline,
   }
+}
+
+/**
+ * Until when output waits for a slow client, and for a stalled one: the table "Stalled responses" of
+ * docs/reference/shutdown.md. Shutdown code runs after the last socket, and must not lose all its
+ * time to one client. `SocketConnection` grants the table's 2 s and 5 s beyond these deadlines, and
+ * `signalDeadline` limits `stalled`.
+ */
+function findOutputDeadlines(facts: DrainInputs, halfTimeAt: number, closeDeadline: number) {
+  const { startedAt, timeoutMs, isBlockingClients, isExitUrgent, hasShutdownCode } = facts
+  if (isBlockingClients) return { slow: startedAt, stalled: startedAt }
+  if (isExitUrgent && hasShutdownCode) return { slow: halfTimeAt, stalled: startedAt }
+  if (isExitUrgent) return { slow: closeDeadline, stalled: startedAt }
+  if (hasShutdownCode) return { slow: halfTimeAt, stalled: startedAt + timeoutMs / 2 }
+  return { slow: closeDeadline, stalled: startedAt + timeoutMs }
 }
 
 /** The part of a timeout that is kept for the app's listener. */

@@ -32,6 +32,7 @@ const rows: [title: string, facts: Partial<DrainInputs>, workTimersPollsRawStall
   ['raw traffic in a reload', { lastRawActivityAt: 8_000 }, [23_000, 25_000, 5_000, 25_000, 15_000, 25_000, 27_000, 29_500, 15_000, 27_000]],
   ['raw traffic in a stop', { lastRawActivityAt: 8_000, isExitUrgent: true }, [5_000, 11_000, 0, 5_000, 0, 25_000, 27_000, 29_500, 15_000, 27_000]],
   ['no shutdown code', { hasShutdownCode: false }, [16_000, 25_000, 5_000, 25_000, 25_000, 25_000, 29_000, 29_500, 29_000, 29_000]],
+  ['a stop without shutdown code', { hasShutdownCode: false, isExitUrgent: true }, [4_000, 4_000, 0, 5_000, 0, 25_000, 29_000, 29_500, 29_000, 29_000]],
   ['an app with drainGrace', { hasAppDrainGrace: true }, [16_000, 25_000, 5_000, 25_000, 15_000, 25_000, 27_000, 29_500, 15_000, 15_000]],
   ['a short timeout', { killDeadline: 4_000, timeoutMs: 4_000 }, [2_000, 2_000, 2_000, 2_000, 2_000, 2_000, 3_000, 3_600, 2_000, 3_000]],
   ['a --single reload', { isExitUrgent: true, isBlockingClients: true }, [4_000, 4_000, 0, 5_000, 0, 25_000, 27_000, 29_500, 0, 27_000]],
