@@ -5,29 +5,21 @@ import type { LogEvent } from '../../common/log-events.js'
 import type { DeadlineCommand } from '../../protocol/commands.js'
 import type { Connection } from '../runtime/loop/connection.js'
 import type { Loop } from '../runtime/loop/loop.js'
-import type { KidStartupInfo } from '../runtime/loop/startup-info.js'
 import { DrainClock } from './drain-clock.js'
 import {
   backgroundGraceMs,
   type DrainDeadlines,
   signalListenerReserveMs,
 } from './drain-deadlines.js'
-import { type ConnectionHolder, DrainingConnections } from './draining-connections.js'
+import { DrainReporter, type LoggingKid } from './drain-reporter.js'
+import { DrainingConnections } from './draining-connections.js'
 import type { AppWork, KidFeature, KidService, PendingWorkScope } from './feature.js'
 import { ShutdownSignal, type SignalledKid } from './shutdown-signal.js'
 import { StreamCloser } from './stream-closer.js'
 import {
-  adviseOnCutListener,
   canFinishInTime,
-  type DrainStep,
   isAwaitedWork,
   isRequestWork,
-  logBackgroundWork,
-  logBlockedReplacement,
-  logResponsesLeftToKernel,
-  logUnansweredWrites,
-  logUnfinishedWork,
-  oneWayAdvice,
   type PendingItem,
 } from './unfinished-work.js'
 
@@ -36,18 +28,11 @@ const pollIntervalMs = 50
 /** How long teardown may take after a quick stop. The parent kills the kid soon after that. */
 const quickTeardownMs = 500
 
-/** How often a kid that keeps new clients waiting logs what holds it. */
-const blockingLogIntervalMs = 4_000
-
-/** How long a kid waits for the response to a write before it logs that none may come. */
-const unansweredLogDelayMs = 4_000
-
 /** How long the app may send final messages on its streams before the kid starts to close them. */
 const streamCloseGraceMs = 1_000
 
 /** What the sequence needs of its kid. `KidProcess` documents the members. */
-interface DrainableKid extends SignalledKid, ConnectionHolder {
-  readonly startupInfo: KidStartupInfo
+interface DrainableKid extends SignalledKid, LoggingKid {
   readonly loop: Loop
   readonly features: readonly KidFeature[]
   readonly service: KidService | undefined
@@ -55,7 +40,6 @@ interface DrainableKid extends SignalledKid, ConnectionHolder {
   readonly isInClusterUnit: boolean
   readonly isInterrupted: boolean
   beforeShutdownSignal: ((hasHandler: boolean) => Promise<void>) | undefined
-  readonly pendingWorkers: (() => PendingItem[]) | undefined
   stopAccepting(): void
   runExitHooks(): Promise<void>
   runAndLogErrors(event: LogEvent, failure: string, action: () => unknown): Promise<void>
@@ -70,6 +54,7 @@ export class DrainSequence {
   readonly #kid: DrainableKid
   readonly #clock: DrainClock
   readonly #connections: DrainingConnections
+  readonly #reporter: DrainReporter
   readonly #streamCloser = new StreamCloser()
   readonly #quietCloser = new StreamCloser()
   /** `teardown` also ends a sequence that a quick stop has overtaken. */
@@ -77,21 +62,16 @@ export class DrainSequence {
   /** Why the kid drains, for its detached connections. */
   #reason = 'drain'
   #hasRawConnections = false
-  #hasCutRawConnections = false
   /** From this time on, each poll closes some of the streams of an app that was signalled. */
   #closeStreamsAt = Number.POSITIVE_INFINITY
   /** Whether the last poll for them has found work whose result an event stream may carry. */
   #hasStreamWork = true
   /** Set when the last connections were cut: until when their handlers may clean up. */
   #cleanupDeadline: number | undefined
-  #nextBlockingLogAt = 0
-  #hasLoggedUnansweredWrites = false
   /** The app's pending work at the last poll. */
   #work: PendingItem[] = []
   /** Whether the signal came before requests or their work had ended, and that is not logged yet. */
   #isSignalEarly = false
-  /** How long pending work has delayed the signal. */
-  #signalDelayMs = 0
   /** Ends the current pause. */
   #endPause: (() => void) | undefined
 
@@ -99,6 +79,7 @@ export class DrainSequence {
     this.#kid = kid
     this.#clock = new DrainClock(kid.startupInfo.settings, () => this.#hasShutdownCode)
     this.#connections = new DrainingConnections(kid, () => this.#clock.isExitUrgent)
+    this.#reporter = new DrainReporter(kid, this.#clock, () => this.#isTearingDown)
     this.shutdownSignal = new ShutdownSignal(kid, () => this.pollNow())
   }
 
@@ -196,7 +177,7 @@ export class DrainSequence {
   onExit(): void {
     if (!this.hasStarted) return
     this.#connections.completeFlushed()
-    this.#logResponsesLeftToKernel()
+    this.#reporter.logResponsesLeftToKernel()
   }
 
   /** Polls now, because the current step may be done. */
@@ -227,7 +208,7 @@ export class DrainSequence {
     if (this.shutdownSignal.hasListeners) process.once('exit', () => this.#logLeftovers())
     else {
       this.#logLeftovers()
-      this.#logResponsesLeftToKernel()
+      this.#reporter.logResponsesLeftToKernel()
     }
     this.#closeStreamsAt = performance.now() + streamCloseGraceMs
   }
@@ -258,7 +239,6 @@ export class DrainSequence {
     this.#phase = 'draining'
     this.#clock.start()
     if (this.#hasConnections) this.#clock.recordClient()
-    this.#nextBlockingLogAt = this.#clock.startedAt + blockingLogIntervalMs
     this.#kid.stopAccepting()
     this.#reason = reason
     this.#terminateDetached()
@@ -304,9 +284,9 @@ export class DrainSequence {
     let work: PendingItem[]
     do work = await this.#pollPendingWork('workDeadline', lastClientAt)
     while (work.some(canFinishInTime) && !this.#clock.isPast('workDeadline'))
-    this.#signalDelayMs = performance.now() - startedAt
+    this.#reporter.signalDelayMs = performance.now() - startedAt
     // Now, because the listener may end the process.
-    this.#logBackgroundWork(work.filter(({ isDropped }) => isDropped))
+    this.#reporter.logBackgroundWork(work.filter(({ isDropped }) => isDropped))
   }
 
   /** The processes of a unit exit in a fixed order. */
@@ -347,12 +327,12 @@ export class DrainSequence {
       if (this.#appWork === undefined && this.#hasConnections) await this.#sleepUntilNextPoll()
     }
     const { timersDeadline, signalDeadline } = this.deadlines
-    this.#logUnfinishedWork(
+    this.#reporter.logUnfinishedWork(
       'wait for work',
       work,
       timersDeadline < signalDeadline && !work.some(canFinishInTime),
     )
-    this.#logBackgroundWork(work.filter(({ isBackground }) => isBackground))
+    this.#reporter.logBackgroundWork(work.filter(({ isBackground }) => isBackground))
   }
 
   /** Shuts down the app behind an HTTP handler. Teardown must run even if that never ends. */
@@ -370,7 +350,9 @@ export class DrainSequence {
       })
     await this.waitUntil(() => isClosed || this.#clock.isPast('exitDeadline'))
     if (!isClosed)
-      this.#logUnfinishedWork('signal the app', [{ description: "the app's close()", count: 1 }])
+      this.#reporter.logUnfinishedWork('signal the app', [
+        { description: "the app's close()", count: 1 },
+      ])
   }
 
   /** Calls the app's listeners, and gives them all the time that is left. */
@@ -408,8 +390,8 @@ export class DrainSequence {
     }
     kid.loop.commandWatcher.ref()
     if (!shutdownSignal.isDone) {
-      this.#logUnfinishedWork('signal the app', pending)
-      this.#logBackgroundWork(work.filter((each) => !isAwaitedWork(each)))
+      this.#reporter.logUnfinishedWork('signal the app', pending)
+      this.#reporter.logBackgroundWork(work.filter((each) => !isAwaitedWork(each)))
     }
     // A listener that is done may have left connections open.
     await this.waitUntil(() => !this.#hasConnections)
@@ -421,7 +403,7 @@ export class DrainSequence {
     this.#phase = 'teardown'
     const kid = this.#kid
     const { features, service, handle } = kid
-    this.#logResponsesLeftToKernel()
+    this.#reporter.logResponsesLeftToKernel()
     kid.loop.dispatch({ type: 'report' })
     // The parent may need several reads for the features' last output, so continue meanwhile.
     const { stopTimeout } = kid.startupInfo.settings
@@ -458,7 +440,7 @@ export class DrainSequence {
     }
     if (this.#cleanupDeadline === undefined && this.#clock.isPast('closeDeadline'))
       this.#cutConnections(now)
-    if (this.#clock.isBlockingClients && now >= this.#nextBlockingLogAt) this.#logBlocking(now)
+    this.#reporter.logBlockingIfDue(now, this.#connections, this.#work)
   }
 
   #recordActivity(): void {
@@ -483,9 +465,9 @@ export class DrainSequence {
   #cutConnections(now: number): void {
     const open = this.#connections.describeOpen()
     this.#cleanupDeadline = now + (this.#clock.killDeadline - now) / 3
-    this.#hasCutRawConnections = this.#hasRawConnections
+    this.#reporter.hasCutRawConnections = this.#hasRawConnections
     this.#connections.cutAll()
-    this.#logUnfinishedWork('finish requests', open)
+    this.#reporter.logUnfinishedWork('finish requests', open)
   }
 
   /** Unref'd, because a process of a unit exits when its event loop is empty. */
@@ -501,16 +483,17 @@ export class DrainSequence {
     let work: PendingItem[] = []
     const isClosingRaw = this.#isClosingRaw
     const isWatchingStreams = this.#isWatchingStreams
-    const scope = isClosingRaw
-      ? this.#rawConnectionScope
-      : isWatchingStreams
-        ? this.#eventStreamScope
-        : this.#scopeUntil(limit, lastClientAt)
+    let scope: PendingWorkScope
+    // Any work that can end in time may be the result that a quiet client waits for.
+    if (isClosingRaw)
+      scope = { ...this.#requestScopeUntil('closeDeadline'), childrenStartedSince: 0 }
+    else if (isWatchingStreams) scope = this.#requestScopeUntil('timersDeadline')
+    else scope = this.#scopeUntil(limit, lastClientAt)
     await this.#checkWork(async () => {
       work = (await this.#appWork?.poll(() => this.#sleepUntilNextPoll(), scope)) ?? []
     })
     this.#work = work
-    this.#logUnansweredWrites()
+    this.#reporter.logUnansweredWrites(work)
     if (isWatchingStreams) this.#hasStreamWork = work.filter(isRequestWork).some(isAwaitedWork)
     if (isClosingRaw) {
       // A listener's `server.close()` must not wait for what may be the next run of a cron job.
@@ -532,34 +515,25 @@ export class DrainSequence {
   }
 
   #scopeUntil(limit: WorkLimit, lastClientAt = this.#findLastClientAt()): PendingWorkScope {
-    const { [limit]: timersDeadline, signalDeadline } = this.deadlines
+    const { deadlines } = this
+    const timersDeadline = deadlines[limit]
     const graceMs = Math.min(backgroundGraceMs, timersDeadline - this.#clock.lastResponseAt)
     return {
       timersDeadline,
-      oneWayDeadline: this.deadlines.timersDeadline,
+      oneWayDeadline: deadlines.timersDeadline,
       isBlockingClients: this.#clock.isBlockingClients,
       lastClientAt,
       backgroundDeadline: lastClientAt + graceMs,
       // A listener can flush its own data, and the wait would start a job that the signal cuts.
       flushGraceMs: this.shutdownSignal.hasOwnListeners ? 0 : graceMs,
       awaitsLongTimers: typeof this.#kid.startupInfo.settings.waitForWork === 'number',
-      childrenStartedSince: 2 * this.#clock.startedAt - signalDeadline,
+      childrenStartedSince: 2 * this.#clock.startedAt - deadlines.signalDeadline,
       includesBackground: this.#phase === 'signalled',
     }
   }
 
-  /** Any work that can end in time may be the result that a quiet client waits for. */
-  get #rawConnectionScope(): PendingWorkScope {
-    return {
-      ...this.#scopeUntil('closeDeadline'),
-      childrenStartedSince: 0,
-      includesBackground: false,
-    }
-  }
-
-  /** The work that keeps the streams of an app without a listener open, too. */
-  get #eventStreamScope(): PendingWorkScope {
-    return { ...this.#scopeUntil('timersDeadline'), includesBackground: false }
+  #requestScopeUntil(limit: WorkLimit): PendingWorkScope {
+    return { ...this.#scopeUntil(limit), includesBackground: false }
   }
 
   get #appWork(): AppWork | undefined {
@@ -576,74 +550,12 @@ export class DrainSequence {
     if (!this.#isSignalEarly || this.#isTearingDown) return
     this.#isSignalEarly = false
     const { workDeadline, signalDeadline } = this.deadlines
-    const scope = { ...this.#scopeUntil('workDeadline'), includesBackground: false }
+    const scope = this.#requestScopeUntil('workDeadline')
     if (this.#cleanupDeadline === undefined)
-      this.#logUnfinishedWork('finish requests', this.#connections.describeResponses())
+      this.#reporter.logUnfinishedWork('finish requests', this.#connections.describeResponses())
     void this.#checkWork(() => {
       const work = this.#appWork?.listLeftovers?.(scope) ?? []
-      this.#logUnfinishedWork('wait for work', work, workDeadline < signalDeadline)
+      this.#reporter.logUnfinishedWork('wait for work', work, workDeadline < signalDeadline)
     })
-  }
-
-  #logResponsesLeftToKernel(): void {
-    const count = this.#kid.connections.parking.takeLeftToKernelCount()
-    if (count > 0) logResponsesLeftToKernel(this.#kid.handle.log, count)
-  }
-
-  #logBlocking(now: number): void {
-    this.#nextBlockingLogAt = now + blockingLogIntervalMs
-    const pending = [...this.#connections.describeOpen(), ...this.#work.filter(canFinishInTime)]
-    if (pending.length === 0) pending.push({ description: "the app's shutdown code", count: 1 })
-    logBlockedReplacement(this.#kid.handle.log, pending)
-  }
-
-  #logUnansweredWrites(): void {
-    const drainMs = performance.now() - this.#clock.startedAt
-    const writes = this.#work
-      .filter(canFinishInTime)
-      .filter(({ unansweredMs = 0 }) => Math.min(drainMs, unansweredMs) >= unansweredLogDelayMs)
-    if (writes.length === 0 || this.#hasLoggedUnansweredWrites) return
-    this.#hasLoggedUnansweredWrites = true
-    logUnansweredWrites(this.#kid.handle.log, writes)
-  }
-
-  #logUnfinishedWork(step: DrainStep, pending: readonly PendingItem[], isWorkLimit = false): void {
-    const known = pending.filter(isRequestWork)
-    if (known.length === 0 || this.#isTearingDown) return
-    const needsTime = known.some(
-      (each) => !each.hasFixedLimit && (isWorkLimit || !each.mayBeOneWay),
-    )
-    const advice = needsTime ? this.#chooseAdvice(step, isWorkLimit) : []
-    if (known.some(({ mayBeOneWay }) => mayBeOneWay)) advice.push(oneWayAdvice)
-    logUnfinishedWork(this.#kid.handle.log, step, known, advice.join('; ') || undefined)
-  }
-
-  #chooseAdvice(step: DrainStep, isWorkLimit: boolean): string[] {
-    // One with a heartbeat would outlast any timeout.
-    if (this.#hasCutRawConnections) return ['close long-lived connections in a SIGTERM listener']
-    if (isWorkLimit) return ['waitForWork gives more time']
-    const option = this.#clock.timeoutOption
-    // More time would make an outage longer, and gives raw connections none before the signal.
-    const isRawLimit = step === 'finish requests' && !this.#clock.isPast('signalDeadline')
-    const advice = this.#clock.isBlockingClients || isRawLimit ? [] : [`${option} gives more time`]
-    if (step === 'signal the app') advice.push(...this.#adviseOnListener())
-    return advice
-  }
-
-  #adviseOnListener(): string[] {
-    const { startupInfo, pendingWorkers } = this.#kid
-    return adviseOnCutListener({
-      signalDelayMs: this.#signalDelayMs,
-      // The process group of a unit's primary is killed anyway.
-      leavesChildProcesses:
-        startupInfo.settings.killChildren === 'off' &&
-        pendingWorkers === undefined &&
-        process.getActiveResourcesInfo().includes('ProcessWrap'),
-    })
-  }
-
-  #logBackgroundWork(pending: readonly PendingItem[]): void {
-    // Reading `log` loads pino.
-    if (pending.length > 0 && !this.#isTearingDown) logBackgroundWork(this.#kid.handle.log, pending)
   }
 }

@@ -10,7 +10,7 @@ import { getKidLogInfo } from '../../../parent/server/status.js'
 const maxRecordedCuts = 100
 const maxLineLength = 2_000
 
-/** The lines of kid/lifecycle/unfinished-work.ts. */
+/** The lines of kid/lifecycle/drain-reporter.ts. */
 const cutLogLinePattern =
   /^\{"level":40,"event":"[\w.]+","cut":\d+,"drainStep":"[a-z ]+","msg":"((?:[^"\\]|\\")*)"\}$/
 
