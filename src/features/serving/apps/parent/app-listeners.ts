@@ -11,13 +11,11 @@ import {
   formatListenAddress,
   type ListenAddress,
   parseListenAddress,
-  type SocketAddress,
   type TcpAddress,
 } from '../../../../options/listen-address.js'
 import type { KidResource } from '../../../../parent/kids/spawn/kid-resource.js'
 import type { KidIdentifiers } from '../../../../parent/kids/spawn/kid-spec.js'
 import type { OpenPipe } from '../../../../parent/kids/spawn/pipes.js'
-import { firstListenerFd } from '../../../../parent/kids/spawn/server-command.js'
 import type { ParentView } from '../../../../parent/loop/parent-view.js'
 import type { ServerView } from '../../../../parent/server/server-view.js'
 import { identityOf } from '../../../../system/processes/identity.js'
@@ -40,6 +38,7 @@ import {
 } from '../listen-requests.js'
 import { AddressChanges } from './address-changes.js'
 import { hasSamePort, isLoopback, isWiderThan, selectExportListeners } from './export-listeners.js'
+import { decideListen, type ListenDecision, type ListenerSnapshot } from './listen-rules.js'
 import { openRequestPipes } from './request-pipes.js'
 
 export class AppListeners {
@@ -82,11 +81,14 @@ export class AppListeners {
 
   /** The pipes, spare sockets and settings for a kid that is about to be spawned. */
   createKidResource({ number: kid, workerOf }: KidIdentifiers, openPipe: OpenPipe): KidResource {
-    const { kidFds, ...pipes } = openListenPipes(
-      openPipe,
-      (request) => this.#enqueueRequest(kid, request),
-      (detail) => this.#parent.dispatch({ type: 'protocolViolation', kid, detail }),
-    )
+    const { kidFds, ...pipes } = openRequestPipes(openPipe, {
+      logName: 'listen request',
+      maxBytes: maxListenRequestBytes,
+      parse: parseListenerRequest,
+      handle: (request) => this.#enqueueRequest(kid, request),
+      onInvalidRequest: (detail) =>
+        this.#parent.dispatch({ type: 'protocolViolation', kid, detail }),
+    })
     // A worker inherits the spare sockets from its primary, and the unit waits for the expected
     // ports.
     const free = workerOf === undefined ? this.spareSockets.freeSockets : []
@@ -112,9 +114,7 @@ export class AppListeners {
 
   /** The line `ready` has named the listeners that are open now. */
   onReady(): void {
-    this.#loggedAddresses = new Set(
-      this.#findListeners(() => true).map((each) => this.#addressTextOf(each)),
-    )
+    this.#loggedAddresses = new Set(this.#liveListeners.map(({ addressText }) => addressText))
   }
 
   onKidExit(kid: KidNumber): void {
@@ -125,11 +125,10 @@ export class AppListeners {
   logNewAddresses(kid: KidNumber): void {
     const { stage, servedListeners } = this.#parent.state.kids.get(kid) ?? {}
     if (stage === 'pending' || this.#loggedAddresses === undefined) return
-    for (const listener of this.#findListeners((_, number) => servedListeners?.has(number))) {
-      const address = this.#addressTextOf(listener)
-      if (this.#loggedAddresses.has(address)) continue
-      this.#loggedAddresses.add(address)
-      this.#log.info({ event: 'listener.opened' }, `the app has opened ${address}`)
+    for (const { number, addressText } of this.#liveListeners) {
+      if (!servedListeners?.has(number) || this.#loggedAddresses.has(addressText)) continue
+      this.#loggedAddresses.add(addressText)
+      this.#log.info({ event: 'listener.opened' }, `the app has opened ${addressText}`)
     }
   }
 
@@ -148,8 +147,21 @@ export class AppListeners {
     return this.#parent.listeners[number] as Listener
   }
 
-  #addressTextOf(number: ListenerNumber): string {
-    return formatListenAddress(this.#listenerOf(number).address)
+  /** All listeners, also those that apps have closed. */
+  get #snapshots(): ListenerSnapshot[] {
+    const { state, listeners } = this.#parent
+    return listeners.map((listener, number) => ({
+      ...listener,
+      number,
+      addressText: formatListenAddress(listener.address),
+      isActivated: number < this.#activatedListenerCount,
+      isOpen: state.listeners[number]?.open === true,
+      closedBy: state.listeners[number]?.closedBy?.kid,
+    }))
+  }
+
+  get #liveListeners(): ListenerSnapshot[] {
+    return this.#snapshots.filter(({ isOpen }) => isOpen)
   }
 
   #kidsServing(listener: ListenerNumber): KidView[] {
@@ -174,23 +186,8 @@ export class AppListeners {
     if (upKids.length === 0) return []
     const servesListener = (kid: KidView, number: ListenerNumber) =>
       [kid, ...workersOf(state, kid)].some(({ servedListeners }) => servedListeners?.has(number))
-    return this.#findListeners((_, number) => upKids.every((kid) => servesListener(kid, number)))
-  }
-
-  /**
-   * The numbers of the matching listeners. With `isOpen` false, searches those that apps have
-   * closed.
-   */
-  #findListeners(
-    matches: (address: SocketAddress, number: ListenerNumber) => boolean | undefined,
-    isOpen = true,
-  ): ListenerNumber[] {
-    const { state, listeners } = this.#parent
-    return [...listeners.entries()]
-      .filter(([number, { address }]) => {
-        return state.listeners[number]?.open === isOpen && matches(address, number)
-      })
-      .map(([number]) => number)
+    const numbers = this.#liveListeners.map(({ number }) => number)
+    return numbers.filter((number) => upKids.every((kid) => servesListener(kid, number)))
   }
 
   async #handleRequest(kid: KidNumber, request: ListenerRequest): Promise<ListenerReply> {
@@ -231,11 +228,7 @@ export class AppListeners {
   /** Gives an export the listeners that the app had in earlier kids, or else opens `address`. */
   async #openForExport(kid: KidNumber, address: ListenAddress): Promise<ListenerReply> {
     const claimed = this.#parent.state.kids.get(kid)?.servedListeners
-    const candidates = this.#findListeners((_, number) => !claimed?.has(number)).map((number) => ({
-      ...this.#listenerOf(number),
-      number,
-      isActivated: number < this.#activatedListenerCount,
-    }))
+    const candidates = this.#liveListeners.filter(({ number }) => !claimed?.has(number))
     const existing = selectExportListeners(candidates, address, !claimed?.size)
     if (claimed !== undefined) this.#exportAddressByKid.set(kid, address)
     const reply =
@@ -253,7 +246,7 @@ export class AppListeners {
   /** Handles a `listen()` of a kid whose export was served. On the export's port it takes over. */
   async #openAfterExport(kid: KidNumber, address: ListenAddress): Promise<ListenerReply> {
     const claimed = this.#parent.state.kids.get(kid)?.servedListeners
-    const openBefore = this.#findListeners(() => true)
+    const openBefore = this.#liveListeners.map(({ number }) => number)
     const onPort = this.#appListenersOnPort(address)
     const takesOver = onPort.length > 0 && !onPort.some((each) => claimed?.has(each))
     let hasNarrowed = false
@@ -286,12 +279,10 @@ export class AppListeners {
 
   /** The listeners on this port that were opened for the exported app, also closed ones. */
   #appListenersOnPort(address: ListenAddress): ListenerNumber[] {
-    return [...this.#parent.listeners.keys()]
-      .slice(this.#activatedListenerCount)
-      .filter((number) => {
-        const listener = this.#listenerOf(number)
-        return listener.role === 'export' && hasSamePort(listener.address, address)
-      })
+    return this.#snapshots
+      .filter(({ role, isActivated }) => role === 'export' && !isActivated)
+      .filter((each) => hasSamePort(each.address, address))
+      .map(({ number }) => number)
   }
 
   /**
@@ -325,68 +316,6 @@ export class AppListeners {
     return true
   }
 
-  /** Opens an address, or returns the listener that already has its port. */
-  async #openTcp(
-    kid: KidNumber,
-    address: TcpAddress,
-    hasNarrowed: boolean,
-  ): Promise<ListenerReply> {
-    const { state } = this.#parent
-    const addressText = formatListenAddress(address)
-    const [open] = this.#findListeners((other) => formatListenAddress(other) === addressText)
-    for (const listener of open === undefined ? this.#findListeners(matchesPort(address)) : []) {
-      const { closedBy } = getListener(state, listener)
-      // A running app is moving its server to another address. One that is still starting is
-      // only probing.
-      const isMoving = closedBy?.kid === kid && state.kids.get(kid)?.stage === 'up'
-      // An inherited socket cannot be shut down, so the app would find its own port in use.
-      if (isMoving && !this.#listenerOf(listener).inherited)
-        this.#closeListener(kid, listener, true)
-    }
-    const reply =
-      open === undefined
-        ? await this.#openListener(address, hasNarrowed)
-        : this.#createReply([open])
-    for (const listener of listenersOf(reply)) {
-      const isOnPort = this.#findListeners(matchesPort(address)).includes(listener)
-      if (isOnPort) this.addressChanges.onListen(kid, listener, addressText)
-    }
-    return reply
-  }
-
-  /**
-   * The first `listen(0)` calls of all kids share one listener, never one with a fixed port. It is
-   * found by its name, which is the requested address and survives an upgrade.
-   */
-  async #openAnyPort(kid: KidNumber, address: TcpAddress): Promise<ListenerReply> {
-    const { state, listeners, options } = this.#parent
-    const hasSameName = ({ name }: SocketAddress) => name === address.name
-    const ownKid = state.kids.get(kid)
-    // A primary and its workers never share such a port.
-    const counterparts = [...state.kids.values()].filter(
-      ({ number, workerOf }) => workerOf === kid || number === ownKid?.workerOf,
-    )
-    const [shared] = this.#findListeners(hasSameName).filter((number) =>
-      counterparts.every(({ servedListeners }) => !servedListeners?.has(number)),
-    )
-    if (shared !== undefined) return this.#createReply([shared])
-    // If a kid of the same release is up without such a port, the app is only searching for a
-    // free one.
-    const isServing = (other: KidView) =>
-      other.stage === 'up' && other.generation === ownKid?.generation && !isClusterWorker(ownKid)
-    if ([...state.kids.values()].some((other) => other.number !== kid && isServing(other))) {
-      return { type: 'alone' }
-    }
-    // Reuse a closed listener, or such a search would use up a socket in every reload.
-    for (const number of this.#findListeners(hasSameName, false)) {
-      const reopenedListener = reopenOnNewPort(listeners[number] as Listener, options.backlog)
-      if (reopenedListener === undefined) continue
-      reopenedListener.role = undefined
-      return this.#createReply([this.#parent.addListener(reopenedListener, number)])
-    }
-    return this.#openListener(address)
-  }
-
   async #resolveListenerRequest(
     kid: KidNumber,
     { type, address: text }: Extract<ListenerRequest, { address: string }>,
@@ -403,36 +332,53 @@ export class AppListeners {
     return this.#openAddress(kid, address)
   }
 
+  /** `hasNarrowed`: the app had this port until now, so it gains no privilege. */
   async #openAddress(
     kid: KidNumber,
     address: ListenAddress,
     hasNarrowed = false,
   ): Promise<ListenerReply> {
-    const isFirst = !this.#parent.state.kids.get(kid)?.servedListeners?.size
-    // A kid's first descriptors are the socket-activated listeners.
-    const activatedIndex = address.kind === 'fd' ? address.fd - firstListenerFd : -1
-    if (activatedIndex >= 0 && activatedIndex < this.#activatedListenerCount)
-      return this.#createReply([activatedIndex])
-    if (address.kind === 'loopback') {
-      // An exported app without `PORT`. Nobody could reach it on a container's localhost.
-      const isContainer = this.#parent.options.container === 'on'
-      return this.#openListener(isContainer ? parseListenAddress(`:${address.port}`) : address)
+    const { options, state } = this.#parent
+    const runsAsOtherUser = identityOf(options)?.differsFromParent === true
+    const decision = decideListen(address, {
+      kid,
+      kids: state.kids,
+      listeners: this.#snapshots,
+      isContainer: options.container === 'on',
+      // Only at startup, because later a kid could be compromised.
+      mayUsePrivileges: !runsAsOtherUser || !state.pool.hasEverBeenUp || hasNarrowed,
+      firstUnprivilegedPort: readFirstUnprivilegedPort(),
+    })
+    const reply = await this.#applyDecision(kid, decision)
+    for (const { number } of this.#liveListenersOnPort(address))
+      if (listenersOf(reply).includes(number))
+        this.addressChanges.onListen(kid, number, formatListenAddress(address))
+    return reply
+  }
+
+  async #applyDecision(kid: KidNumber, decision: ListenDecision): Promise<ListenerReply> {
+    switch (decision.type) {
+      case 'reuse': {
+        // Many apps unlink the socket file before they listen.
+        const { file } = this.#listenerOf(decision.listener)
+        if (file !== undefined) restoreFromBackupLink(file)
+        return this.#createReply([decision.listener])
+      }
+      case 'open':
+        return this.#open(decision.address, decision.reopenable)
+      case 'replace':
+        for (const { number } of decision.old) this.#closeListener(kid, number, true)
+        return this.#applyDecision(kid, decision.next)
+      case 'private':
+        return { type: 'alone' }
+      case 'refuse':
+        return { type: 'failed', code: decision.code }
     }
-    if (address.kind !== 'tcp' && address.kind !== 'unix') return { type: 'alone' }
-    if (address.kind === 'tcp') {
-      if (address.port !== 0) return this.#openTcp(kid, address, hasNarrowed)
-      // A further port is private to the app, so its clients must reach this process.
-      return isFirst ? this.#openAnyPort(kid, address) : { type: 'alone' }
-    }
-    const addressText = formatListenAddress(address)
-    const [existing] = this.#findListeners((other) => formatListenAddress(other) === addressText)
-    if (existing !== undefined) {
-      // Many apps unlink the socket file before they listen.
-      const { file } = this.#parent.listeners[existing] ?? {}
-      if (file !== undefined) restoreFromBackupLink(file)
-      return this.#createReply([existing])
-    }
-    return this.#openListener(address)
+  }
+
+  #liveListenersOnPort(address: ListenAddress): ListenerSnapshot[] {
+    if (address.kind !== 'tcp') return []
+    return this.#liveListeners.filter((each) => hasSamePort(each.address, address))
   }
 
   #createReply(numbers: readonly ListenerNumber[]): ListenerReply {
@@ -443,41 +389,28 @@ export class AppListeners {
     return { type: 'at', places }
   }
 
-  /** `hasNarrowed`: the app had this port until now, so it gains no privilege. */
-  async #openListener(address: ListenAddress, hasNarrowed = false): Promise<ListenerReply> {
-    const { options, state } = this.#parent
-    const identity = identityOf(options)
-    const runsAsOtherUser = identity?.differsFromParent === true
-    if (runsAsOtherUser && state.pool.hasEverBeenUp && !hasNarrowed) {
-      // At startup an app may use the parent's privileges. Later it may not, because a kid could
-      // be compromised.
-      if (address.kind === 'unix') return { type: 'alone' }
-      if (address.kind === 'tcp' && isPrivilegedPort(address.port))
-        return { type: 'failed', code: 'EACCES' }
+  async #bind(address: ListenAddress, reopenable: ListenerSnapshot[]): Promise<ListenerNumber[]> {
+    const { backlog } = this.#parent.options
+    for (const { number } of reopenable) {
+      let listener: Listener | undefined = this.#listenerOf(number)
+      if ('port' in address && address.port === 0) listener = reopenOnNewPort(listener, backlog)
+      else reopenListener(listener, backlog)
+      if (listener === undefined) continue
+      listener.role = undefined
+      return [this.#parent.addListener(listener, number)]
     }
-    const addressText = formatListenAddress(address)
-    // Reuse a socket that the app closed earlier at this address.
-    const [closedNumber] = this.#findListeners(
-      (other) => other.kind === 'tcp' && formatListenAddress(other) === addressText,
-      false,
+    const { uid, gid, differsFromParent } = identityOf(this.#parent.options) ?? {}
+    const needsOwner = address.kind === 'unix' && differsFromParent
+    const owned = needsOwner ? { ...address, user: String(uid), group: String(gid) } : address
+    const opened = await openListeners([owned], backlog, [], (one) =>
+      openListener(one, backlog, this.spareSockets),
     )
-    const closedListener =
-      closedNumber === undefined ? undefined : this.#parent.listeners[closedNumber]
-    const owner = runsAsOtherUser ? { user: String(identity.uid), group: String(identity.gid) } : {}
-    const addressToOpen = address.kind === 'unix' ? { ...address, ...owner } : address
+    return opened.map((listener) => this.#registerListener(listener))
+  }
+
+  async #open(address: ListenAddress, reopenable: ListenerSnapshot[]): Promise<ListenerReply> {
     try {
-      if (closedListener !== undefined) {
-        reopenListener(closedListener, options.backlog)
-        closedListener.role = undefined
-        return this.#createReply([this.#parent.addListener(closedListener)])
-      }
-      const openedListeners = await openListeners(
-        [addressToOpen],
-        options.backlog,
-        [],
-        (one, backlog) => openListener(one, backlog, this.spareSockets),
-      )
-      return this.#createReply(openedListeners.map((listener) => this.#registerListener(listener)))
+      return this.#createReply(await this.#bind(address, reopenable))
     } catch (error) {
       const { code = 'EADDRINUSE' } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException
       if (code === 'ENOBUFS') {
@@ -486,11 +419,10 @@ export class AppListeners {
       }
       if (code === 'EADDRINUSE') {
         // An app may probe its port on one address and then listen on another. In later kids the
-        // probe collides with the server's own listener, but it must succeed as it did in the first
-        // kid.
-        const [existing] = this.#findListeners(matchesPort(address))
-        if (existing !== undefined) return this.#createReply([existing])
-        if (this.#isTrialRun) return this.#openListener(freeAddressOfSameKind(address))
+        // probe collides with the server's own listener, but it must succeed as in the first kid.
+        const [existing] = this.#liveListenersOnPort(address)
+        if (existing !== undefined) return this.#createReply([existing.number])
+        if (this.#isTrialRun) return this.#open(freeAddressOfSameKind(address), [])
       }
       this.lastError = error as ListenError
       return { type: 'failed', code }
@@ -523,37 +455,8 @@ export function portWaitMsDuringReload(
   return upKids.length > 0 && upKids.every(isOld) ? waitMs : undefined
 }
 
-function matchesPort(address: ListenAddress): (other: SocketAddress) => boolean {
-  return (other) => address.kind === 'tcp' && other.kind === 'tcp' && other.port === address.port
-}
-
 /** A free address of the same kind. */
 function freeAddressOfSameKind(address: ListenAddress): ListenAddress {
   if (address.kind === 'unix') return { ...address, path: `${address.path}.${process.pid}` }
   return 'port' in address ? { ...address, port: 0 } : address
-}
-
-/** Whether the port is below `ip_unprivileged_port_start`. */
-function isPrivilegedPort(port: number): boolean {
-  return port > 0 && port < readFirstUnprivilegedPort()
-}
-
-/* The parent's end of the two pipes on which an app's kid requests listeners. */
-
-/**
- * `handleRequest` resolves with the reply. If the kid sends an invalid request, `onProtocolError`
- * gets the explanation.
- */
-function openListenPipes(
-  openPipe: OpenPipe,
-  handleRequest: (request: ListenerRequest) => Promise<ListenerReply>,
-  onProtocolError: (detail: string) => void,
-) {
-  return openRequestPipes(openPipe, {
-    logName: 'listen request',
-    maxBytes: maxListenRequestBytes,
-    parse: parseListenerRequest,
-    handle: handleRequest,
-    onInvalidRequest: onProtocolError,
-  })
 }
