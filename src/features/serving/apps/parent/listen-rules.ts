@@ -94,7 +94,7 @@ function decideAnyPort(address: TcpAddress, { kid, kids, listeners }: ListenFact
 function decideOpen(address: ListenAddress, facts: ListenFacts): ListenDecision {
   const { mayUsePrivileges, firstUnprivilegedPort, listeners } = facts
   if (address.kind === 'unix' && !mayUsePrivileges) return { type: 'private' }
-  if (address.kind !== 'tcp') return { type: 'open', address, reopenable: [] }
+  if (!('port' in address)) return { type: 'open', address, reopenable: [] }
   if (!mayUsePrivileges && address.port > 0 && address.port < firstUnprivilegedPort)
     return { type: 'refuse', code: 'EACCES' }
   const text = formatListenAddress(address)
