@@ -50,8 +50,8 @@ export class AppListeners {
   readonly #log: ServerView['log']
   readonly #activatedListenerCount: number
   readonly #isTrialRun: boolean
-  /** For each listener, the id of the inherited unbound socket that it was made from. */
-  readonly #spareIdByListener = new Map<ListenerNumber, number>()
+  /** For each listener's descriptor, the id of the inherited unbound socket that it was made from. */
+  readonly #spareIdByFd = new Map<number, number | undefined>()
   /** The kids whose export was served, each with the address that it asked for. */
   readonly #exportAddressByKid = new Map<KidNumber, ListenAddress>()
   /** Where the app has moved its export. Later exports open this instead of their default. */
@@ -384,7 +384,7 @@ export class AppListeners {
   #createReply(numbers: readonly ListenerNumber[]): ListenerReply {
     const places = numbers.map((listener) => ({
       listener,
-      spare: this.#spareIdByListener.get(listener),
+      spare: this.#spareIdByFd.get(this.#listenerOf(listener).fd),
     }))
     return { type: 'at', places }
   }
@@ -402,9 +402,12 @@ export class AppListeners {
     const { uid, gid, differsFromParent } = identityOf(this.#parent.options) ?? {}
     const needsOwner = address.kind === 'unix' && differsFromParent
     const owned = needsOwner ? { ...address, user: String(uid), group: String(gid) } : address
-    const opened = await openListeners([owned], backlog, [], (one) =>
-      openListener(one, backlog, this.spareSockets),
-    )
+    const opened = await openListeners([owned], backlog, [], async (one) => {
+      const listener = await openListener(one, backlog, this.spareSockets)
+      // At once, because it is closed again if the second address of a bare port fails.
+      this.#spareIdByFd.set(listener.fd, this.spareSockets.takeBoundSocket(listener.fd))
+      return listener
+    })
     return opened.map((listener) => this.#registerListener(listener))
   }
 
@@ -431,10 +434,7 @@ export class AppListeners {
 
   #registerListener(listener: Listener): ListenerNumber {
     if (listener.file !== undefined) listener.file = addBackupLink(listener.file)
-    const number = this.#parent.addListener(listener)
-    const spare = this.spareSockets.takeBoundSocket(listener.fd)
-    if (spare !== undefined) this.#spareIdByListener.set(number, spare)
-    return number
+    return this.#parent.addListener(listener)
   }
 }
 

@@ -1,6 +1,8 @@
 /** How the parent answers the `listen()` and `close()` calls of a program, with real sockets. */
 
+import { once } from 'node:events'
 import { existsSync, unlinkSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { type Test, test } from 'tap'
 import { createAppFeature } from '../../../../../../src/features/serving/apps/in-parent.js'
 import { AddressChanges } from '../../../../../../src/features/serving/apps/parent/address-changes.js'
@@ -81,6 +83,17 @@ test('listen requests: an export without a host is on localhost, except in a con
     await connect(1).ask(request)
     t.match(server.listeners[0]?.address, { host }, `container ${container}, ${request}`)
   }
+})
+
+test('listen requests: a port that is in use only on ::1 leaves no closed spare socket', async (t) => {
+  const { connect } = startPrograms(t)
+  const port = await freePorts(1)
+  const other = createServer().listen(port, '::1')
+  await once(other, 'listening')
+  t.teardown(() => void other.close())
+  const kid = connect(1)
+  t.strictSame(await kid.ask(`export ${port}`), { type: 'failed', code: 'EADDRINUSE' })
+  t.strictSame(await kid.ask(anyPort), [0])
 })
 
 test('listen requests: a port from listen(0) is freed on close, and its socket is reused', async (t) => {
