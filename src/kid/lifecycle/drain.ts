@@ -521,7 +521,7 @@ export class DrainSequence {
     return {
       timersDeadline,
       oneWayDeadline: deadlines.timersDeadline,
-      isBlockingClients: this.#clock.isBlockingClients,
+      mayCutBrokerCalls: this.#clock.isBlockingClients && !this.#hasConnections,
       lastClientAt,
       backgroundDeadline: lastClientAt + graceMs,
       // A listener can flush its own data, and the wait would start a job that the signal cuts.

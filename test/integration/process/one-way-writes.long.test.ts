@@ -2,8 +2,9 @@
 
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
-import { createServer } from 'node:net'
+import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
 import { hasFacility } from '../../../src/system/facilities.js'
 import { sendRequest } from '../../support/clients/http.js'
@@ -18,6 +19,15 @@ const drains = {
   'single reload': { flags: ['--reload-step', '0'], signal: 'SIGHUP', end: /^has exited/ },
 } as const
 
+async function startPeer(t: Test, port: number) {
+  // The port is fixed, so each test has its own loopback address.
+  const host = `127.${randomInt(1, 255)}.${randomInt(255)}.1`
+  const server = createServer({ pauseOnConnect: true, allowHalfOpen: true })
+  await once(server.listen(port, host), 'listening')
+  t.teardown(() => void server.close())
+  return { host, server }
+}
+
 /** The app runs `work` after its response. The peer reads nothing until the test resumes it. */
 async function serveAndDrain(
   t: Test,
@@ -26,11 +36,7 @@ async function serveAndDrain(
   work: string,
   timeout = '1h',
 ) {
-  // The port is fixed, so each test has its own loopback address.
-  const host = `127.${randomInt(1, 255)}.${randomInt(255)}.1`
-  const server = createServer({ pauseOnConnect: true, allowHalfOpen: true })
-  await once(server.listen(port, host), 'listening')
-  t.teardown(() => void server.close())
+  const { host, server } = await startPeer(t, port)
   const source = `const done = () => console.log('is done')
     process.on('exit', () => console.log('has exited'))
     require('node:http').createServer((_, response) => {
@@ -80,6 +86,49 @@ test('one-way writes', { skip: !hasFacility('tcpInfo') && 'needs TCP_INFO' }, as
       await finish()
       t.strictSame([run.lines(/^is done/).length, run.lines(warning)], [1, []])
     })
+
+  for (const [title, createApp] of [
+    [
+      'an event stream',
+      "require('node:http').createServer((_, response) => serve(response.writeHead(200, { 'content-type': 'text/event-stream' })))",
+    ],
+    [
+      'a raw connection',
+      "require('node:net').createServer((socket) => socket.once('data', () => serve(socket)))",
+    ],
+  ] as const)
+    void t.test(
+      `single reload: waits for a call over a broker while ${title} is open`,
+      async (t) => {
+        const { host, server } = await startPeer(t, brokerPort)
+        const source = `function serve(client) {
+          client.write('wait')
+          const peer = require('node:net').connect(${brokerPort}, '${host}')
+          peer.once('data', (result) => client.end(result)).write('call')
+        }
+        ${createApp}.listen(0, '127.0.0.1')`
+        const app = join(t.testdir({ 'app.cjs': source }), 'app.cjs')
+        const run = await startServer(t, [
+          '--single',
+          '--leave-timeout',
+          '1h',
+          '--reload-check',
+          'off',
+          app,
+        ])
+        const client = connect(run.address())
+        client.write('GET / HTTP/1.0\r\n\r\n')
+        const received = text(client)
+        const [peer] = await once(server, 'connection')
+        peer.on('error', () => {})
+        t.teardown(() => void peer.destroy())
+        run.signal('SIGHUP')
+        // Slower than the 5 s until a raw connection is quiet, plus the 3 s for its work.
+        setTimeout(() => peer.write('result'), 10_000)
+        t.match(await received, /waitresult$/)
+        await run.stop(t)
+      },
+    )
 
   void t.test('single reload: waits until a large publish has been sent', async (t) => {
     const work = 'peer.write(Buffer.alloc(2e7), done)'
