@@ -67,7 +67,6 @@ export async function runService(
     ),
     ...(lastConfiguration ? checkEmptyAllowFrom(lastConfiguration) : []),
   ]
-  const typedEnv = { ...(command?.callerEnv ?? initialEnv) }
   const saveVariables = (updates: NodeJS.ProcessEnv): void => {
     if (hasRecord) updateServerRecord(initialEnv, stateName, updates)
     if (isDaemon) updateCommandRecord(initialEnv, workingDirectory() ?? '/', updates)
@@ -79,10 +78,7 @@ export async function runService(
     start: () => lastConfiguration?.start,
     upgradeEnv: command?.callerEnv,
     command,
-    onEnvironmentUpdated: (names, updates) =>
-      saveVariables(
-        Object.fromEntries(names.map((name) => [name, updates[name] ?? typedEnv[name] ?? ''])),
-      ),
+    onEnvironmentUpdated: saveVariables,
     originOf: (name) => lastConfiguration?.origins.get(name as OptionName) ?? '',
     env,
   })
@@ -109,7 +105,8 @@ export async function runService(
   service.server.once('ready', releaseFreeMemory)
   const hasRecord = recordServer(service, env, stateName)
   // The upgrade may have had --update-env.
-  if (isUpgrade(initialEnv)) service.server.once('ready', () => saveVariables(typedEnv))
+  if (isUpgrade(initialEnv))
+    service.server.once('ready', () => saveVariables(command?.callerEnv ?? initialEnv))
   if (isDaemon && !isStartedByPreforkd(initialEnv)) saveCommandAfterLateStart(service, initialEnv)
   await service.run()
   return exitCodes.stopped

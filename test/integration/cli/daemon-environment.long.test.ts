@@ -58,23 +58,19 @@ test('--update-env: only a success rewrites the NODE_ENV of start NAME and start
   await stopServers(account)
 })
 
-test('--update-env: the saved NODE_ENV follows a rollback, and the next reload', async (t) => {
+test('--update-env: the saved NODE_ENV survives a resume and the rollback of a later deploy', async (t) => {
   const account = new Account(t)
   for (const release of [1, 2]) account.write(`${release}/server.js`, reportingApp('env.NODE_ENV'))
   symlinkSync('1', account.path('current'))
   await account.output([...serverFlags, 'current/server.js'], withNodeEnv('production'))
+  await account.output(update, withNodeEnv('staging'))
+  for (const command of ['park', 'resume']) await account.output(['ctl', command])
   rmSync(account.path('current'))
   symlinkSync('2', account.path('current'))
-  await account.output(update, withNodeEnv('staging'))
-  for (const [command, value] of [
-    ['rollback', 'production'],
-    ['rollback', 'staging'],
-    ['rollback', 'production'],
-    ['reload', 'staging'],
-  ] as const) {
+  for (const command of ['reload', 'rollback']) {
     await account.output([command])
-    t.equal(await fetchReport(account), value, command)
-    t.match(await account.output(['startup']), `NODE_ENV=${value}`, command)
+    t.equal(await fetchReport(account), 'staging', command)
+    t.match(await account.output(['startup']), 'NODE_ENV=staging', command)
   }
   await stopServers(account)
 })

@@ -19,12 +19,7 @@ import { processTitlePrefix } from '../../../protocol/kid-settings.js'
 import type { FileTrust } from '../../../system/processes/file-trust.js'
 import { describeRemovedNode } from '../../../system/processes/preforkd-command.js'
 import { disableCoreDumps, useBatchScheduling } from '../../../system/processes/process.js'
-import {
-  type CommandVariables,
-  requestedVariables,
-  updateEnvironment,
-  type Variables,
-} from './environment-update.js'
+import { type CommandVariables, updateEnvironment, type Variables } from './environment-update.js'
 import { reapOrphans } from './orphans.js'
 import { PidFile } from './pid-file.js'
 import { checkEnvOption, readFileVariables, ShadowedVariables } from './shadowed-variables.js'
@@ -74,8 +69,8 @@ export interface OptionSourceInfo extends Omit<ServiceSource, 'configure' | 'wat
   /** Replaces `env` for the new parent of an upgrade. */
   readonly upgradeEnv?: NodeJS.ProcessEnv | undefined
   readonly command?: CommandVariables | undefined
-  /** Called after a reload or a rollback. A name without an update has its first value again. */
-  readonly onEnvironmentUpdated?: (names: readonly string[], updates: Variables) => void
+  /** Called when a reload with a caller's variables has succeeded. */
+  readonly onEnvironmentUpdated?: (updates: Variables) => void
 }
 
 /**
@@ -97,8 +92,6 @@ export class Service {
   readonly #startEnv: NodeJS.ProcessEnv
   /** The variables that the next reload applies. Queued reloads are merged, and so are these. */
   readonly #pendingVariables = new Set<Variables>()
-  /** The updates that each release has, by its options, which a rollback restores. */
-  readonly #updatesByOptions = new WeakMap<Options, Variables>()
   /** The same for the next upgrade. */
   #pendingUpgrade: UpgradeEnvironment | undefined
   readonly #shadowedVariables = new ShadowedVariables()
@@ -218,17 +211,9 @@ export class Service {
     const server = this.#server
     return this.#withReloadingStatus(async () => {
       const result = await server.rollback()
-      this.#reportEnvironment()
       this.#applyLogLevel()
       return result
     })
-  }
-
-  /** Reports each variable that was ever updated, with its value in the serving release. */
-  #reportEnvironment(): void {
-    const names = Object.keys(requestedVariables())
-    const updates = this.#updatesByOptions.get(this.#server.options) ?? {}
-    if (names.length > 0) this.#source.onEnvironmentUpdated?.(names, updates)
   }
 
   /** Reports RELOADING to the service manager until `change` has settled. */
@@ -348,8 +333,7 @@ export class Service {
       const reloadWarnings = await server.reloads.reloadNow(options, signal, mode)
       this.#warnings = [...this.#warnings, ...reloadWarnings]
       this.#applyLogLevel()
-      this.#updatesByOptions.set(server.options, requestedVariables())
-      this.#reportEnvironment()
+      if (Object.keys(updates).length > 0) this.#source.onEnvironmentUpdated?.(updates)
     } catch (error) {
       undoUpdate()
       // The server has already logged failures of kids, but it does not see configuration errors.
