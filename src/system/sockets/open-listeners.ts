@@ -7,7 +7,7 @@ import {
   type TcpAddress,
 } from '../../options/listen-address.js'
 import { assertAddonLoaded } from '../binding.js'
-import { closeListener, type Listener } from './listeners.js'
+import { closeListener, closeListenerForAllProcesses, type Listener } from './listeners.js'
 import { openListener } from './open-listener.js'
 
 /** Opens a listener like `openListener`, or adopts one from the previous parent. */
@@ -85,7 +85,8 @@ async function openLoopback(
       // it on ::1.
       const isTaken = address.port === 0 && code === 'EADDRINUSE'
       if (loopback.host === '::1' && (noIPv6Errors.includes(code) || isTaken)) continue
-      listeners.forEach(closeListener)
+      // Kids hold an app's socket too, and would keep it listening.
+      listeners.forEach(closeListenerForAllProcesses)
       throw error
     }
   }

@@ -2,16 +2,17 @@
 
 import { once } from 'node:events'
 import { existsSync, unlinkSync } from 'node:fs'
-import { createServer } from 'node:net'
+import { createConnection, createServer } from 'node:net'
 import { type Test, test } from 'tap'
 import { createAppFeature } from '../../../../../../src/features/serving/apps/in-parent.js'
 import { AddressChanges } from '../../../../../../src/features/serving/apps/parent/address-changes.js'
 import { portWaitMsDuringReload } from '../../../../../../src/features/serving/apps/parent/app-listeners.js'
+import { duplicateFd } from '../../../../../../src/features/serving/apps/unit/system/worker-sockets.js'
 import type { ServerMessages } from '../../../../../../src/features/serving/messages/in-parent.js'
 import { parseOptions } from '../../../../../../src/options/parse.js'
 import type { KidResource } from '../../../../../../src/parent/kids/spawn/kid-resource.js'
 import type { ParentFeature } from '../../../../../../src/parent/loop/features.js'
-import { openPipe } from '../../../../../../src/system/descriptors.js'
+import { close, openPipe } from '../../../../../../src/system/descriptors.js'
 import { closeListener } from '../../../../../../src/system/sockets/listeners.js'
 import { freePorts, shortTempDirectory } from '../../../../../support/harness/addresses.js'
 import { waitUntil } from '../../../../../support/harness/processes.js'
@@ -85,14 +86,19 @@ test('listen requests: an export without a host is on localhost, except in a con
   }
 })
 
-test('listen requests: a port that is in use only on ::1 leaves no closed spare socket', async (t) => {
+test('listen requests: a port that is in use only on ::1 is given up on 127.0.0.1 too', async (t) => {
   const { connect } = startPrograms(t)
   const port = await freePorts(1)
   const other = createServer().listen(port, '::1')
   await once(other, 'listening')
   t.teardown(() => void other.close())
   const kid = connect(1)
+  const inheritedFds = Object.values(kid.settings?.places?.spares ?? {}).map(duplicateFd)
+  t.teardown(() => inheritedFds.forEach(close))
   t.strictSame(await kid.ask(`export ${port}`), { type: 'failed', code: 'EADDRINUSE' })
+  const client = createConnection(port, '127.0.0.1')
+  await t.rejects(once(client, 'connect'), { code: 'ECONNREFUSED' })
+  client.destroy()
   t.strictSame(await kid.ask(anyPort), [0])
 })
 
