@@ -520,8 +520,9 @@ export class DrainSequence {
     const graceMs = Math.min(backgroundGraceMs, timersDeadline - this.#clock.lastResponseAt)
     return {
       timersDeadline,
-      oneWayDeadline: deadlines.timersDeadline,
-      mayCutBrokerCalls: this.#clock.isBlockingClients && !this.#hasConnections,
+      // A client may be waiting for the result of such a write.
+      oneWayDeadline: this.#hasConnections ? Infinity : deadlines.timersDeadline,
+      isBlockingClients: this.#clock.isBlockingClients,
       lastClientAt,
       backgroundDeadline: lastClientAt + graceMs,
       // A listener can flush its own data, and the wait would start a job that the signal cuts.

@@ -78,8 +78,8 @@ export interface PendingWorkScope {
   readonly timersDeadline: number
   /** From then on, a write on a one-way connection is not waited for. */
   readonly oneWayDeadline?: number
-  /** Whether new clients wait for this kid's exit, and no client is left that may await a result. */
-  readonly mayCutBrokerCalls?: boolean
+  /** Whether nobody serves new clients until this kid has exited. */
+  readonly isBlockingClients?: boolean
   /** When the kid last served a client, also before the drain. -Infinity if it never did. */
   readonly lastClientAt: number
   /** A thread from the startup is waited for until then: a client may have given it data. */

@@ -22,7 +22,7 @@ export function mayBeOneWay({ isWriteOnly, remotePort }: UnansweredWrite): boole
  * Applies once the deadline for timers has passed. A write to a broker may be a slow RPC, which is
  * cut only to end an outage.
  */
-export function canStopWaiting(write: UnansweredWrite, mayCutBrokerCalls: boolean): boolean {
-  const isOneWay = mayCutBrokerCalls ? mayBeOneWay(write) : write.isWriteOnly
+export function canStopWaiting(write: UnansweredWrite, isBlockingClients: boolean): boolean {
+  const isOneWay = isBlockingClients ? mayBeOneWay(write) : write.isWriteOnly
   return isOneWay && write.msSinceSent >= minSilenceMs && !write.hasUnsentOutput
 }

@@ -137,14 +137,14 @@ function describeAwaitedResponse(
   scope: PendingWorkScope,
 ): PendingItem {
   if (write === undefined) return describeResponse(peer)
-  const { includesBackground, oneWayDeadline = Infinity, mayCutBrokerCalls = false } = scope
+  const { includesBackground, oneWayDeadline = Infinity, isBlockingClients = false } = scope
   // After the signal, the write may be a listener's last flush.
   const isOver = !includesBackground && performance.now() >= oneWayDeadline
   return {
     ...describeResponse(peer),
     unansweredMs: write.msSinceSent,
     mayBeOneWay: mayBeOneWay(write),
-    isDueAfterDeadline: isOver && canStopWaiting(write, mayCutBrokerCalls),
+    isDueAfterDeadline: isOver && canStopWaiting(write, isBlockingClients),
   }
 }
 
