@@ -4,11 +4,12 @@
  * An app's kid needs no stub, because app-preload.ts compiles its bundle.
  */
 
-import { writeFileSync } from 'node:fs'
+import { fchmodSync, writeFileSync } from 'node:fs'
 import { distFilePath } from '../../../common/package.js'
 import { isPreloadFlag, parseNodeOptions } from '../../../options/node-flags.js'
 import { usesBuiltinKid } from '../../../options/serve-target.js'
 import { close, openMemoryFile } from '../../../system/descriptors.js'
+import { openSharedMemory } from '../../../system/files/shared-memory.js'
 import { fdPath } from '../../../system/processes/proc.js'
 import type { KidSpec } from './kid-spec.js'
 
@@ -37,10 +38,13 @@ kid._compile(code, ${JSON.stringify(distFilePath('kid.cjs'))})
 if (kid !== module) kid.exports.main()
 fs.closeSync(${kidFd})
 `
-  const fd = openMemoryFile()
+  const memoryFd = openMemoryFile()
+  const fd = memoryFd ?? openSharedMemory(0)
   if (fd === undefined) return undefined
   try {
     writeFileSync(fd, source)
+    // The kid opens the temporary file again, perhaps as another user.
+    if (memoryFd === undefined) fchmodSync(fd, 0o444)
     return fd
   } catch {
     // RLIMIT_FSIZE limits a memfd too.
