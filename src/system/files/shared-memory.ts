@@ -31,7 +31,8 @@ export function hasSharedMemory(): boolean {
   return fd !== undefined
 }
 
-function openUnlinkedFile(size: number): number | undefined {
+/** The substitute for a memfd. Undefined if no temporary directory is writable. */
+export function openUnlinkedFile(size: number): number | undefined {
   // /dev/shm is never written to a disk, and even a read-only container usually has it.
   for (const parent of ['/dev/shm', tmpdir(), '/tmp']) {
     let fd: number | undefined

@@ -9,7 +9,7 @@ import { distFilePath } from '../../../common/package.js'
 import { isPreloadFlag, parseNodeOptions } from '../../../options/node-flags.js'
 import { usesBuiltinKid } from '../../../options/serve-target.js'
 import { close, openMemoryFile } from '../../../system/descriptors.js'
-import { openSharedMemory } from '../../../system/files/shared-memory.js'
+import { openUnlinkedFile } from '../../../system/files/shared-memory.js'
 import { fdPath } from '../../../system/processes/proc.js'
 import type { KidSpec } from './kid-spec.js'
 
@@ -39,7 +39,7 @@ if (kid !== module) kid.exports.main()
 fs.closeSync(${kidFd})
 `
   const memoryFd = openMemoryFile()
-  const fd = memoryFd ?? openSharedMemory(0)
+  const fd = memoryFd ?? openUnlinkedFile(0)
   if (fd === undefined) return undefined
   try {
     writeFileSync(fd, source)

@@ -347,7 +347,7 @@ export class AppListeners {
       isContainer: options.container === 'on',
       // Only at startup, because later a kid could be compromised.
       mayUsePrivileges: !runsAsOtherUser || !state.pool.hasEverBeenUp || hasNarrowed,
-      firstUnprivilegedPort: readFirstUnprivilegedPort(),
+      firstUnprivilegedPort: runsAsOtherUser ? readFirstUnprivilegedPort() : 0,
     })
     const reply = await this.#applyDecision(kid, decision)
     for (const { number } of this.#liveListenersOnPort(address))
