@@ -63,6 +63,10 @@ test('canary: appears in status and metrics, survives Ctrl-C of the CLI, and can
     () => traffic.texts.at(-1)?.startsWith('one') === true,
     'traffic to reach the old kids again',
   )
+  await waitUntil(
+    async () => typeof (await site.status()).canary?.new.p99 === 'number',
+    "the canary's responses to be sampled",
+  )
 
   const status = await site.ctl('status')
   t.match(status, /^canary +generation 2 has run for \d+s, \d+m left; .*two$/m)
