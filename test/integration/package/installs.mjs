@@ -40,6 +40,8 @@ const [registry, cafile] = ['registry', 'cafile'].map((key) =>
 function managerEnvironment(cwd) {
   return {
     ...process.env,
+    // `npm run --silent` passes its log level on, which would hide the messages that we check.
+    npm_config_loglevel: undefined,
     YARN_NPM_REGISTRY_SERVER: registry,
     YARN_REGISTRY: registry,
     ...(cafile !== 'null' && { YARN_HTTPS_CA_FILE_PATH: cafile }),
