@@ -70,8 +70,6 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
 
   readonly listener: KidListener
   readonly parking: Parking
-  /** The connection's descriptor, valid while the connection is open. */
-  readonly fd: number | undefined
   readonly acceptedAt: number
   /** The protocol's side of the connection. Set by `start`. */
   servedConnection: ServedConnection | undefined
@@ -85,6 +83,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   /** Set by `maxPerClient`. Returns the function that unlocks, or undefined at the limit. */
   lockLargeBuffer: (() => (() => void) | undefined) | undefined
   #unlockLargeBuffer: (() => void) | undefined
+  readonly #fd: number | undefined
   readonly #owner: ConnectionOwner
   readonly #timeouts: ConnectionTimeouts | undefined
   #phase: Phase = 'open'
@@ -110,10 +109,16 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     this.seq = seq
     this.listener = listener
     this.parking = owner.parking
-    this.fd = fd
+    this.#fd = fd
     const { io, settings } = owner
     this.acceptedAt = io.now()
     if (hasConnectionTimeouts(settings)) this.#timeouts = new ConnectionTimeouts(this, io, settings)
+  }
+
+  /** Undefined once the socket is destroyed, because another client may get the same number. */
+  get fd(): number | undefined {
+    const isClosed = this.#phase === 'closed' || this.servedConnection?.socket?.destroyed
+    return isClosed ? undefined : this.#fd
   }
 
   get isOpen(): boolean {
@@ -263,8 +268,8 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
 
   measureWaitMs(now: number): number {
     const { queueDelay, loop } = this.#owner
-    const waitedMs =
-      this.fd === undefined || !this.isOpen ? 0 : queueDelay.measureWaitMs(this.fd, now)
+    const { fd } = this
+    const waitedMs = fd === undefined || !this.isOpen ? 0 : queueDelay.measureWaitMs(fd, now)
     if (waitedMs > 0 && queueDelay.mayReportWait(now))
       loop.dispatch({ type: 'waited', connection: this })
     return waitedMs > 0 && queueDelay.othersHaveFreeSlots ? waitedMs : 0

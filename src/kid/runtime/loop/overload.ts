@@ -367,7 +367,7 @@ export class OverloadControl {
   /** Node.js would read a FIN that followed the request only in the next turn. */
   #hasClientClosed({ connection, work, isDeferred }: QueuedWork): boolean {
     const { fd } = connection as Connection
-    if (isDeferred || this.#io.pollPeerState(fd as number) === 'open') return false
+    if (isDeferred || fd === undefined || this.#io.pollPeerState(fd) === 'open') return false
     this.onClientClosed(connection as Connection, work as Work)
     return true
   }

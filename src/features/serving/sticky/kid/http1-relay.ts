@@ -28,8 +28,8 @@ type AcceptedSocket = Socket & { readonly descriptor: number }
  * stream, so the byte has left before the app can crash, and the access log does not count it.
  */
 export function acknowledgeRequest(tunnel: Socket): boolean {
-  const { descriptor } = tunnel as AcceptedSocket
-  return writeText(descriptor, String.fromCharCode(ackByte)) === 1
+  const { descriptor, destroyed } = tunnel as AcceptedSocket
+  return !destroyed && writeText(descriptor, String.fromCharCode(ackByte)) === 1
 }
 
 /** Sends the head of a request to one owner after another, until one takes it. */
