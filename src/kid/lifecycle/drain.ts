@@ -3,6 +3,7 @@
 import { exitCodes } from '../../common/errors.js'
 import type { LogEvent } from '../../common/log-events.js'
 import type { DeadlineCommand } from '../../protocol/commands.js'
+import { runInFreshContext } from '../runtime/handler/fresh-context.js'
 import type { Connection } from '../runtime/loop/connection.js'
 import type { Loop } from '../runtime/loop/loop.js'
 import { DrainClock } from './drain-clock.js'
@@ -136,9 +137,12 @@ export class DrainSequence {
   /** Starts the sequence, unless it is running. `reason` is passed to detached connections. */
   start(reason: string): void {
     if (this.hasStarted) return
-    this.#stopAccepting(reason)
-    // Deferred, because a handler may be running.
-    queueMicrotask(() => void this.#runSteps())
+    // The caller may be a client's handler, through `kid.recycle()` or `server.close()`.
+    runInFreshContext(() => {
+      this.#stopAccepting(reason)
+      // Deferred, because a handler may be running.
+      queueMicrotask(() => void this.#runSteps())
+    })
   }
 
   /** The server stops, so `stopTimeout` applies from now on, also to a kid that already drains. */

@@ -149,6 +149,16 @@ server.start().then(() => server.stop())`
   assert.match(runFile(args, 'main.ts', source), /ready: /)
 }
 
+/** Repeats the test of async contexts with real libraries. */
+function checkContextLibraries(): void {
+  const stores = join(folder, 'context-stores.cjs')
+  writeFileSync(stores, readProjectFile('test/suites/recipes/context-stores.cjs'))
+  const args = ['test/support/runner/all.mjs', 'test/integration/process/async-context.test.ts']
+  const env = { ...process.env, MORE_STORES: stores }
+  const { status, stdout } = spawnSync(process.execPath, args, { cwd: packageFolder(), env })
+  assert.equal(status, 0, String(stdout))
+}
+
 const scenarios: Record<string, () => unknown> = {
   'node:test': () => runNodeTest(recipe),
   'node:test, fake timers': () =>
@@ -160,6 +170,7 @@ const scenarios: Record<string, () => unknown> = {
     assert.match(runVitest(recipe, ['--pool=threads'], 1), /set pool: 'forks'/),
   jest: () => runJest(recipe),
   'jest, fake timers': () => runJest(withFakeTimers('jest.useFakeTimers()')),
+  'cls-hooked and Sentry': checkContextLibraries,
   c8: checkCoverage,
   esbuild: () => checkBundler('esbuild'),
   webpack: () => checkBundler('webpack'),

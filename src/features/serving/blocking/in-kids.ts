@@ -4,6 +4,7 @@ import { performance } from 'node:perf_hooks'
 import type { KidFeature, KidService } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import type { AdmitClient } from '../../../kid/runtime/contract.js'
+import { runInFreshContext } from '../../../kid/runtime/handler/fresh-context.js'
 import { parseTrustedProxies } from '../../../options/trusted-networks.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 import { loadModule, requireDefaultFunction } from '../handlers/load.js'
@@ -27,7 +28,9 @@ function createLeavePoll(kid: KidProcess): () => void {
     const now = performance.now()
     if (now < nextPollAt) return
     nextPollAt = now + leavePollIntervalMs
-    if (kid.loop.pollForLeave()) kid.stopAccepting()
+    runInFreshContext(() => {
+      if (kid.loop.pollForLeave()) kid.stopAccepting()
+    })
   }
 }
 

@@ -8,6 +8,7 @@ import {
 import type { ConnectionEvents, Serve } from '../../../kid/runtime/contract.js'
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import { isDrainAbortError, logDrainAbort } from '../../../kid/runtime/handler/drain-abort.js'
+import { runInFreshContext } from '../../../kid/runtime/handler/fresh-context.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import { close, isClientGone, pollPeerState } from '../../../system/descriptors.js'
@@ -51,7 +52,7 @@ export function serveSequentially(
   const startNext = () => {
     const beginNext = waitingStarts.shift()
     if (beginNext === undefined) isBusy = false
-    else beginNext()
+    else runInFreshContext(beginNext)
   }
   return (fd, kid) => {
     if (tcpKeepAlive !== undefined) enableKeepAlive(fd, tcpKeepAlive)

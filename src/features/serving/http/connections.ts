@@ -10,6 +10,7 @@ import type { TLSSocket } from 'node:tls'
 import { resolveSlot } from '../../../kid/runtime/compat/older-kid.js'
 import type { Parking } from '../../../kid/runtime/contract.js'
 import { ArraySet } from '../../../kid/runtime/handler/array-set.js'
+import { runInFreshContext } from '../../../kid/runtime/handler/fresh-context.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { socketKidKey } from '../../../kid/runtime/handler/shared-symbols.js'
 import type { ConnectionSocket } from '../sockets/connection-socket.js'
@@ -209,7 +210,9 @@ export class HttpConnections implements SharedServerState {
     // Recomputed each time, because the app may change its server's timeouts.
     const tickMs = tickIntervalMs(this.limits)
     const dueAt = performance.now() + tickMs
-    this.#tickTimer = setTimeout(() => this.#onTick(tickMs, dueAt), tickMs).unref()
+    this.#tickTimer = runInFreshContext(() =>
+      setTimeout(() => this.#onTick(tickMs, dueAt), tickMs).unref(),
+    )
   }
 
   #onTick(tickMs: number, dueAt: number): void {

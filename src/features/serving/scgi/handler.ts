@@ -8,6 +8,7 @@ import { resolveSlot } from '../../../kid/runtime/compat/older-kid.js'
 import { setReadTimeout } from '../../../kid/runtime/handler/after-poll.js'
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import { isDrainAbortError, logDrainAbort } from '../../../kid/runtime/handler/drain-abort.js'
+import { bindToOwnContext } from '../../../kid/runtime/handler/fresh-context.js'
 import type { Handler, Kid } from '../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import {
@@ -58,6 +59,7 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
     socket.allowHalfOpen = true
     ;(socket as Partial<ConnectionSocket>).halfOpen = 'on'
     ;(socket as Partial<ConnectionSocket>).catchesErrors = true
+    const boundProduce = bindToOwnContext(produce)
     const header = await readHeader(socket, limits)
     if (header === undefined) {
       socket.end()
@@ -82,7 +84,7 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
       observeRequest(env, startedAt, kid, socket, response)
       let origin: ErrorOrigin = 'uncaughtException'
       try {
-        const returnValue = produce(env, body, response, kid)
+        const returnValue = boundProduce(env, body, response, kid)
         origin = 'unhandledRejection'
         await returnValue
         // Without a promise, nothing says that the handler has no more to write after its pipes.

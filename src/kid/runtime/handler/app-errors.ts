@@ -4,8 +4,8 @@
  * only the monitors are called.
  */
 
-import type { Domain } from 'node:domain'
 import { inspect } from 'node:util'
+import { exitDomains } from './fresh-context.js'
 import type { Kid } from './handler.js'
 import { keepsErrorsKey } from './shared-symbols.js'
 
@@ -88,24 +88,6 @@ function hasErrorHandler(origin: ErrorOrigin): boolean {
     process.listenerCount('uncaughtException') > 0 ||
     process.hasUncaughtExceptionCaptureCallback()
   )
-}
-
-/** `exit()` does nothing if a library has assigned `process.domain` itself. */
-const maxDomainDepth = 32
-
-/**
- * `domain.run()` stays active after an exception, and would adopt the requests of other clients.
- * Returns the domains, the outermost first.
- */
-function exitDomains(): Domain[] {
-  const domains: Domain[] = []
-  while (domains.length < maxDomainDepth) {
-    const { domain } = process as { domain?: Domain | null }
-    if (typeof domain?.exit !== 'function') break
-    domains.unshift(domain)
-    domain.exit()
-  }
-  return domains
 }
 
 const pendingFallbacks = new Set<Fallback>()

@@ -24,6 +24,8 @@ export const exitHooksKey = Symbol.for('preforkd.lastWords')
  * can send messages.
  */
 export const appKidKey = Symbol.for('preforkd.program')
+/** On `process`: the `AsyncResource` from which fresh async contexts are made. */
+export const rootContextKey = Symbol.for('preforkd.rootContext')
 /** On an HTTP server: its `RequestRouter`. */
 export const serverRouterKey = Symbol.for('preforkd.router')
 /** On a handler made by `http`: its `HttpService`. */

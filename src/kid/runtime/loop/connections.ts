@@ -11,6 +11,7 @@ import {
 import { acceptedSocketOf } from '../compat/older-app.js'
 import type { AdmitClient, Serve, ServedConnection } from '../contract.js'
 import { ArraySet } from '../handler/array-set.js'
+import { runInFreshContext } from '../handler/fresh-context.js'
 import type { Detached, KidListener } from '../handler/handler.js'
 import { openLog } from '../handler/log.js'
 import { Connection, type ConnectionOwner } from './connection.js'
@@ -152,7 +153,7 @@ export class Connections implements ConnectionOwner {
       this.loop.dispatch({ type: 'over', connection, outcome: 'skip' })
       return
     }
-    connection.start(this.#addConnection(connection, fd))
+    runInFreshContext(() => connection.start(this.#addConnection(connection, fd)))
   }
 
   /**
@@ -163,9 +164,11 @@ export class Connections implements ConnectionOwner {
     const connection = new Connection(this, ADOPTED_SEQ, listener, fd)
     connection.beginParked()
     this.loop.dispatch({ type: 'adopt' })
-    const served = this.#addConnection(connection, fd)
-    if (served.socket !== undefined) prepare(served.socket)
-    connection.start(served)
+    runInFreshContext(() => {
+      const served = this.#addConnection(connection, fd)
+      if (served.socket !== undefined) prepare(served.socket)
+      connection.start(served)
+    })
   }
 
   #addConnection(connection: Connection, fd: number): ServedConnection {
@@ -237,7 +240,7 @@ export class Connections implements ConnectionOwner {
     for (const connection of this.openConnections) {
       const { isOpen, wasChecked, runningWork, waitingWork } = connection
       if (isOpen && wasChecked && (runningWork > 0 || waitingWork.length > 0))
-        connection.servedConnection?.onTick?.()
+        runInFreshContext(() => connection.servedConnection?.onTick?.())
       connection.wasChecked = true
     }
     if (!this.#hasWarnedOfListeners) this.#checkSignalListeners()

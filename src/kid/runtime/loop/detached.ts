@@ -7,6 +7,7 @@ import type { LogEvent } from '../../../common/log-events.js'
 import { MAX_CONNECTION_COUNT, MAX_REPORTED_CONNECTIONS } from '../../../protocol/limits.js'
 import type { Status } from '../../../protocol/statuses.js'
 import type { ServedConnection } from '../contract.js'
+import { runInFreshContext } from '../handler/fresh-context.js'
 import type { Detached } from '../handler/handler.js'
 import { isPromise } from '../handler/promise.js'
 import type { KidIo } from './kid-io.js'
@@ -123,7 +124,7 @@ export class DetachedConnections {
         error,
       )
     try {
-      const text: unknown = callbacks.status()
+      const text: unknown = runInFreshContext(() => callbacks.status())
       if (typeof text === 'string') return text
       if (isPromise(text)) text.then(undefined, onFailure)
     } catch (error) {
@@ -166,7 +167,7 @@ export class DetachedConnections {
       entry.connection.destroy()
     }
     try {
-      const result: unknown = entry.callbacks.terminate(reason)
+      const result: unknown = runInFreshContext(() => entry.callbacks.terminate(reason))
       if (isPromise(result)) result.then(undefined, onFailure)
     } catch (error) {
       onFailure(error)

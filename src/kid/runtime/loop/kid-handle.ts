@@ -9,6 +9,7 @@ import { createSlotV1, slotV1Key } from '../compat/slot-v1.js'
 import { slotV2Key } from '../compat/slot-v2.js'
 import type { Slot } from '../contract.js'
 import type { ExitHooks } from '../handler/exit-hooks.js'
+import { runInFreshContext } from '../handler/fresh-context.js'
 import type { Detached, Kid, KidListener } from '../handler/handler.js'
 import { openLog } from '../handler/log.js'
 import { exitHooksKey, slotKey } from '../handler/shared-symbols.js'
@@ -131,7 +132,7 @@ export class KidHandle implements Kid {
   onPressure(listener: () => void): () => void {
     // Wrap the listener, so that adding the same function twice makes two independent
     // subscriptions.
-    const wrapper = () => listener()
+    const wrapper = () => runInFreshContext(listener)
     this.#dependencies.pressureListeners.add(wrapper)
     return () => void this.#dependencies.pressureListeners.delete(wrapper)
   }

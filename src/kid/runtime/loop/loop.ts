@@ -17,6 +17,7 @@ import { formatStatus } from '../../../protocol/statuses.js'
 import { shouldRetryRead } from '../../../system/descriptors.js'
 import { errnoName } from '../../../system/errno.js'
 import type { Work } from '../contract.js'
+import { bindToOwnContext, runInFreshContext } from '../handler/fresh-context.js'
 import type { KidListener } from '../handler/handler.js'
 import { createScheduler, isStandingOrderDue, step, takeSlot } from '../scheduler/scheduler.js'
 import type { Event, Scheduler } from '../scheduler/types.js'
@@ -102,6 +103,8 @@ export class Loop {
   readonly #pendingCommands: string[] = []
   readonly #readyWork: ReadyWork[] = []
   #isStartingWork = false
+  /** The work that asks the scheduler for a slot right now. It keeps its context if it gets one. */
+  #askingWork: { readonly work: Work; readonly begin: () => void } | undefined
   /** An order that waits until the event loop has caught up. */
   #postponedOrder: { readonly order: OrderCommand; readonly timer: object } | undefined
   #wakeTimer: object | undefined
@@ -184,11 +187,18 @@ export class Loop {
   /** Requests a slot. If one is free, the work starts before this returns. */
   requestSlot(connection: Connection, work: Work): void {
     const mustQueue = this.#isStartingWork || this.#readyWork.length > 0
-    if (mustQueue || !takeSlot(this.scheduler, connection)) {
+    if (mustQueue || !takeSlot(this.scheduler, connection)) this.#askForSlot(connection, work)
+    else this.#startReadyWork(connection, work)
+  }
+
+  #askForSlot(connection: Connection, work: Work): void {
+    const outerWork = this.#askingWork
+    this.#askingWork = { work, begin: bindToOwnContext(() => connection.beginWork(work)) }
+    try {
       this.dispatch({ type: 'ask', connection, work, now: this.io.now() })
-      return
+    } finally {
+      this.#askingWork = outerWork
     }
-    this.#startReadyWork(connection, work)
   }
 
   /**
@@ -234,7 +244,8 @@ export class Loop {
       // The queue may grow during the loop.
       while (this.#readyWork.length > 0) {
         const { connection, work } = this.#readyWork.shift() as ReadyWork
-        connection.beginWork(work)
+        if (work === this.#askingWork?.work) this.#askingWork.begin()
+        else runInFreshContext(() => connection.beginWork(work))
       }
     } finally {
       // The app may survive an exception thrown here, and later work must still start.

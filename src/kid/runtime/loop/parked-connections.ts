@@ -5,6 +5,7 @@
 
 import type { CloseReason } from '../../../protocol/close-reasons.js'
 import type { DrainProgress, Parking } from '../contract.js'
+import { runInFreshContext } from '../handler/fresh-context.js'
 import type { Scheduler } from '../scheduler/types.js'
 import type { KidIo } from './kid-io.js'
 import type { QueueDelay } from './queue-delay.js'
@@ -171,7 +172,7 @@ export class ParkedConnections implements Parking {
 
   readonly #notifyOfExcess = (): void => {
     this.#trimTimer = undefined
-    this.#closeAboveLimit(this.#getParkedLimit())
+    runInFreshContext(() => this.#closeAboveLimit(this.#getParkedLimit()))
   }
 
   #closeAboveLimit(limit: number): void {

@@ -5,6 +5,7 @@
 import { leakTimeoutMs } from '../../../../kid/runtime/abandoned-work.js'
 import { canPark } from '../../../../kid/runtime/close-reason.js'
 import { type Slot, slotOf, Work } from '../../../../kid/runtime/contract.js'
+import { bindToOwnContext } from '../../../../kid/runtime/handler/fresh-context.js'
 import {
   hasNoRecentTraffic,
   isIdleConnection,
@@ -31,7 +32,7 @@ export class AppConnection extends SocketConnection {
    */
   #work: Work | undefined
   /** The data that waits for a slot. */
-  #held: { readonly bytes: unknown; readonly since: number } | undefined
+  #held: { deliver: () => boolean; readonly since: number } | undefined
   /** Since when the client's side has been closed while the app does not read. */
   #unreadSince: number | undefined
   #isPeerGone = false
@@ -125,10 +126,11 @@ export class AppConnection extends SocketConnection {
       return true
     }
     this.socket.isSilent = false
-    this.#held = { bytes, since: performance.now() }
+    this.#held = { deliver: () => this.socket.push(bytes), since: performance.now() }
     const work: Work = new Work(begin, refuseWithoutSlot)
     this.#work = work
     this.#slot?.acquire(work)
+    if (this.#held !== undefined) this.#held.deliver = bindToOwnContext(this.#held.deliver)
     return wantsMore
   }
 
@@ -136,6 +138,6 @@ export class AppConnection extends SocketConnection {
   #deliverHeldData(): boolean {
     const held = this.#held
     this.#held = undefined
-    return held !== undefined && this.socket.push(held.bytes)
+    return held?.deliver() === true
   }
 }

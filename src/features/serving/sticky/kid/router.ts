@@ -6,6 +6,7 @@ import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import { type Slot, slotOf } from '../../../../kid/runtime/contract.js'
+import { bindToOwnContext } from '../../../../kid/runtime/handler/fresh-context.js'
 import type { Relay, RequestRouter, RequestSource } from '../../http/request-router.js'
 import { BodyCopy } from './body-copy.js'
 import { SessionDrain, type SessionRequest } from './drain.js'
@@ -105,7 +106,7 @@ export class SessionRouter implements RequestRouter {
       // Retiring this kid would close a connection whose messages it does not see.
       const release = this.#sessions.usageTracker.holdInUse()
       socket.once('close', release)
-      const target = this.#createRelayTarget(route, socket, true, serveHere)
+      const target = this.#createRelayTarget(route, socket, true, bindToOwnContext(serveHere))
       new UpgradeRelay(request, head, target).start()
     }
   }
@@ -126,10 +127,11 @@ export class SessionRouter implements RequestRouter {
     }
     if (route.ownerKids.length === 0) return this.#serveLocally(route, stream)
     return (serveHere) => {
-      const target = this.#createRelayTarget(route, stream, isLongPollOrStream(head), () => {
+      const serveLocally = bindToOwnContext(() => {
         this.#serveLocally(route, stream)
         serveHere()
       })
+      const target = this.#createRelayTarget(route, stream, isLongPollOrStream(head), serveLocally)
       relayStream(stream, headers, target)
     }
   }
@@ -245,16 +247,24 @@ export class SessionRouter implements RequestRouter {
     const pool = TunnelPool.forClient(route.source.socket)
     let body = BodyCopy.forRequest(request)
     return (serveHere) => {
+      // A proxy's connection carries many users. This may be called by a tunnel that an earlier
+      // request has opened, or by the response before this one.
+      const serveLocally = bindToOwnContext(() => {
+        body?.stop()
+        this.#serveLocally(route, response)
+        serveHere()
+      })
       const start = () => {
         if (body?.hasHiddenLength && request.complete && request.readableLength === 0) {
           body.stop()
           body = undefined
         }
-        const target = this.#createRelayTarget(route, response, isLongPollOrStream(request), () => {
-          body?.stop()
-          this.#serveLocally(route, response)
-          serveHere()
-        })
+        const target = this.#createRelayTarget(
+          route,
+          response,
+          isLongPollOrStream(request),
+          serveLocally,
+        )
         new RequestRelay(response, body, target, pool).start()
       }
       // One at a time, so that a client cannot open a tunnel for each pipelined request. Node.js

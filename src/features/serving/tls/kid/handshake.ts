@@ -3,6 +3,7 @@
 import type { Server, TLSSocket } from 'node:tls'
 import { slotOf } from '../../../../kid/runtime/contract.js'
 import { setReadTimeout } from '../../../../kid/runtime/handler/after-poll.js'
+import { bindToOwnContext } from '../../../../kid/runtime/handler/fresh-context.js'
 import type { Handler } from '../../../../kid/runtime/handler/handler.js'
 import type { ConnectionSocket } from '../../sockets/connection-socket.js'
 import { adoptTlsSocket, type SecureSocket } from '../../sockets/secure-socket.js'
@@ -75,6 +76,7 @@ export function withTlsHandshake(
     // A client that half-closes now can never complete the handshake.
     socket.allowHalfOpen = false
     let cancelTimeout = () => {}
+    const boundHandler = bindToOwnContext(handler)
     const outcome = await new Promise<HandshakeOutcome>((settle) => {
       // Node's `handshakeTimeout` is not used, because it restarts with every byte.
       cancelTimeout = setReadTimeout(() => {
@@ -99,7 +101,7 @@ export function withTlsHandshake(
     })
     cancelTimeout()
     handshakes.delete(socket)
-    if (!(outcome instanceof Error)) return handler(outcome, kid)
+    if (!(outcome instanceof Error)) return boundHandler(outcome, kid)
     socket.wasRefused = true
     const { code = '', message, reason = message } = outcome
     return logFailure(messagesByCode[code] ?? reason)

@@ -1,0 +1,94 @@
+/**
+ * Keeps one client's async context, such as its user in an AsyncLocalStorage, away from another.
+ * Node.js starts each client from the event loop, but a kid often starts one from the code of
+ * another, which has just freed a slot.
+ */
+
+import { AsyncResource } from 'node:async_hooks'
+import type { Domain } from 'node:domain'
+import { rootContextKey } from './shared-symbols.js'
+
+/** A namespace of cls-hooked. `_set` has an entry for each context that was entered. */
+interface Namespace {
+  readonly active?: object | null
+  readonly _set?: readonly unknown[]
+  enter(context: object): void
+  exit(context: object): void
+}
+
+const processState = process as {
+  [rootContextKey]?: AsyncResource
+  domain?: Domain | null
+  /** A destroyed namespace is null. */
+  namespaces?: Record<string, Namespace | null>
+}
+
+const createResource = (): AsyncResource => new AsyncResource('preforkd')
+
+// No user code ever runs in the root. It comes from the kid's copy of this module, because a
+// handler may load `preforkd/http` while it serves a client.
+processState[rootContextKey] ??= createResource()
+const rootContext = processState[rootContextKey]
+
+/** Runs `work` at once, in a context that has nothing of the caller's. */
+export function runInFreshContext<Result>(work: () => Result): Result {
+  // An AsyncResource hides neither of these.
+  const domains = exitDomains()
+  const namespaceContexts = exitNamespaces()
+  try {
+    // A new resource each time, because before Node.js 24 `enterWith` writes to the current one.
+    return rootContext.runInAsyncScope(createResource).runInAsyncScope(work)
+  } catch (error) {
+    // Node.js leaves the domain of an exception active, so that it gets the error.
+    domains.push(...exitDomains())
+    throw error
+  } finally {
+    exitDomains()
+    for (const domain of domains) domain.enter()
+    for (const [namespace, context] of namespaceContexts) namespace.enter(context)
+  }
+}
+
+/**
+ * Returns a function that runs `work` in the current context, and with nothing of its caller's.
+ * Also use it for a handler that is called after an `await`: before Node.js 24, all promises that
+ * are older than the first use of an AsyncLocalStorage share one context.
+ */
+export function bindToOwnContext<Args extends unknown[], Result>(
+  work: (...args: Args) => Result,
+): (...args: Args) => Result {
+  const ownContext = createResource()
+  return (...args) => runInFreshContext(() => ownContext.runInAsyncScope(work, undefined, ...args))
+}
+
+/** `exit()` does nothing if a library has assigned `process.domain` itself. */
+const maxDomainDepth = 32
+
+/**
+ * `domain.run()` stays active after an exception, and would adopt the requests of other clients.
+ * Returns the domains, the outermost first.
+ */
+export function exitDomains(): Domain[] {
+  const domains: Domain[] = []
+  while (domains.length < maxDomainDepth) {
+    const { domain } = processState
+    if (typeof domain?.exit !== 'function') break
+    domains.unshift(domain)
+    domain.exit()
+  }
+  return domains
+}
+
+/** Returns the contexts that were active, the outermost first. */
+function exitNamespaces(): [Namespace, object][] {
+  const contexts: [Namespace, object][] = []
+  const { namespaces } = processState
+  if (!namespaces) return contexts
+  for (const namespace of Object.values(namespaces)) {
+    for (let depth = namespace?._set?.length ?? 0; depth > 0 && namespace?.active; depth--) {
+      contexts.push([namespace, namespace.active])
+      namespace.exit(namespace.active)
+    }
+  }
+  return contexts.reverse()
+}
