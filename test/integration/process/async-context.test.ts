@@ -202,10 +202,11 @@ function connectProxy(t: Test, run: CliRun, server: string) {
     text(session.request({ ':method': 'POST', ':path': path, ...headers }, { endStream: true }))
 }
 
-for (const [name, server, headers] of [
-  ['a request', 'http', {}],
-  ['an Upgrade', 'http', { Connection: 'Upgrade', Upgrade: 'chat' }],
-  ['an HTTP/2 stream', 'http2', {}],
+for (const [name, server, client, headers] of [
+  ['a request', 'http', 'user-2', {}],
+  ['an Upgrade', 'http', 'user-2', { Connection: 'Upgrade', Upgrade: 'chat' }],
+  ['an HTTP/2 stream', 'http2', 'user-2', {}],
+  ["a guest's HTTP/2 stream", 'http2', 'guest-refused', {}],
 ] as const) {
   test(`async context: ${name} keeps its user if a relay that another has opened fails`, async (t) => {
     const args = ['--kids', '2', '--pick', 'fair', fixture('contexts/traced.cjs')]
@@ -216,12 +217,15 @@ for (const [name, server, headers] of [
       post = connectProxy(t, run, server)
     const session = { 'mcp-session-id': 'session' }
     for (const path of ['/user-0', '/user-1']) t.equal(await post(path, session), ownerPid)
-    process.kill(Number(ownerPid), 'SIGSTOP')
-    const response = post('/user-2', { ...session, ...headers })
-    await run.waitForOutput('traced user-2')
-    process.kill(Number(ownerPid), 'SIGKILL')
+    // The owner answers that guest with GOAWAY. For the others, it dies before it has read them.
+    const signalOwner = (signal: string) =>
+      client !== 'guest-refused' && process.kill(Number(ownerPid), signal)
+    signalOwner('SIGSTOP')
+    const response = post(`/${client}`, { ...session, ...headers })
+    await run.waitForOutput(`traced ${client}`)
+    signalOwner('SIGKILL')
     await response
-    await run.waitForOutput('context own user-2')
+    await run.waitForOutput(`context own ${client}`)
     run.signal('SIGQUIT')
     await run.end(t)
     assertContexts(t, run, ['own', 'finish'])

@@ -17,7 +17,7 @@ import { formatStatus } from '../../../protocol/statuses.js'
 import { shouldRetryRead } from '../../../system/descriptors.js'
 import { errnoName } from '../../../system/errno.js'
 import type { Work } from '../contract.js'
-import { bindToOwnContext, runInFreshContext } from '../handler/fresh-context.js'
+import { runInFreshContext } from '../handler/fresh-context.js'
 import type { KidListener } from '../handler/handler.js'
 import { createScheduler, isStandingOrderDue, step, takeSlot } from '../scheduler/scheduler.js'
 import type { Event, Scheduler } from '../scheduler/types.js'
@@ -103,8 +103,6 @@ export class Loop {
   readonly #pendingCommands: string[] = []
   readonly #readyWork: ReadyWork[] = []
   #isStartingWork = false
-  /** The work that asks the scheduler for a slot right now. It keeps its context if it gets one. */
-  #askingWork: { readonly work: Work; readonly begin: () => void } | undefined
   /** An order that waits until the event loop has caught up. */
   #postponedOrder: { readonly order: OrderCommand; readonly timer: object } | undefined
   #wakeTimer: object | undefined
@@ -149,9 +147,9 @@ export class Loop {
 
   /**
    * Passes an event to the scheduler and performs its actions. Work starts before this returns,
-   * unless other work is starting.
+   * unless other work is starting. Only `callersWork` runs in the caller's async context.
    */
-  dispatch(event: Event): void {
+  dispatch(event: Event, callersWork?: Work): void {
     for (const action of step(this.scheduler, event)) {
       switch (action.type) {
         case 'writeStatuses':
@@ -171,7 +169,7 @@ export class Loop {
           break
         case 'pollBacklog': {
           const hasBacklog = this.#needsSlotForBacklog(action.isUrgent)
-          this.dispatch({ type: 'backlogPolled', hasBacklog, now: this.io.now() })
+          this.dispatch({ type: 'backlogPolled', hasBacklog, now: this.io.now() }, callersWork)
           break
         }
         case 'wake':
@@ -181,24 +179,17 @@ export class Loop {
           action satisfies never
       }
     }
-    if (this.#readyWork.length > 0 && !this.#isStartingWork) this.#startReadyWork()
+    if (this.#readyWork.length > 0 && !this.#isStartingWork) this.#startReadyWork(callersWork)
   }
 
   /** Requests a slot. If one is free, the work starts before this returns. */
   requestSlot(connection: Connection, work: Work): void {
     const mustQueue = this.#isStartingWork || this.#readyWork.length > 0
-    if (mustQueue || !takeSlot(this.scheduler, connection)) this.#askForSlot(connection, work)
-    else this.#startReadyWork(connection, work)
-  }
-
-  #askForSlot(connection: Connection, work: Work): void {
-    const outerWork = this.#askingWork
-    this.#askingWork = { work, begin: bindToOwnContext(() => connection.beginWork(work)) }
-    try {
-      this.dispatch({ type: 'ask', connection, work, now: this.io.now() })
-    } finally {
-      this.#askingWork = outerWork
+    if (mustQueue || !takeSlot(this.scheduler, connection)) {
+      this.dispatch({ type: 'ask', connection, work, now: this.io.now() }, work)
+      return
     }
+    this.#startReadyWork(work, connection)
   }
 
   /**
@@ -236,15 +227,15 @@ export class Loop {
     )
   }
 
-  /** Starts `firstWork`, which skips the queue because that is empty, and then all queued work. */
-  #startReadyWork(firstConnection?: Connection, firstWork?: Work): void {
+  /** Starts all ready work. With `firstConnection`, the caller's skips the queue, which is empty. */
+  #startReadyWork(callersWork?: Work, firstConnection?: Connection): void {
     this.#isStartingWork = true
     try {
-      firstConnection?.beginWork(firstWork as Work)
+      firstConnection?.beginWork(callersWork as Work)
       // The queue may grow during the loop.
       while (this.#readyWork.length > 0) {
         const { connection, work } = this.#readyWork.shift() as ReadyWork
-        if (work === this.#askingWork?.work) this.#askingWork.begin()
+        if (work === callersWork) connection.beginWork(work)
         else runInFreshContext(() => connection.beginWork(work))
       }
     } finally {
