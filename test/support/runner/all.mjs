@@ -1,18 +1,20 @@
 /**
  * The test runner. Runs the tests of `npm test`, the long tests (`--long`), both (`--all`), or the
- * named files, and of those only the top-level tests that match `--grep`. TAP=1 prints raw TAP.
+ * named files, and of those only the top-level tests that match `--grep`. A named folder narrows
+ * the first three. `--slowest=N` lists the N slowest files, and TAP=1 prints raw TAP.
  * SKIP_LOG=FILE records the skipped tests, and `--skipped FILE` runs only those, and fails if one
  * is skipped again for a reason that is not allowed. `--build`, which `npm test` passes, first
  * rebuilds what the tests need. On other systems than Linux, only named files and those of
  * portable.mjs run.
  */
 
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { relative } from 'node:path'
 import { parseArgs } from 'node:util'
 import { isAllowedSkip } from './allowed-skips.mjs'
 import { commandFor, compileAll } from './compile.mjs'
+import { formatSlowestFiles, watchFileTimes } from './file-times.mjs'
 import { groupIntoProcesses } from './groups.mjs'
 import { reportPlainly } from './plain-reporter.mjs'
 import { selectPortableTests } from './portable.mjs'
@@ -26,10 +28,11 @@ const timeout = Number(process.env.TAP_TIMEOUT) * 1000
 /** A process with more files is reported by the name of its group. */
 const maxNamedFiles = 6
 
-const usage = 'usage: npm test -- [--all | --long | FILE...] [--grep=PATTERN]'
+const usage =
+  'usage: npm test -- [--all | --long] [FILE | FOLDER]... [--grep=PATTERN] [--slowest=N]'
 
 const { values, positionals } = parseArguments()
-const { all, build, long, grep = process.env.TAP_GREP, skipped: skipLog } = values
+const { all, build, long, grep = process.env.TAP_GREP, skipped: skipLog, slowest } = values
 // tap would apply it to this process's own subtests, the test processes, and so skip them all.
 delete process.env.TAP_GREP
 
@@ -40,6 +43,7 @@ function parseArguments() {
     long: { type: 'boolean' },
     grep: { type: 'string', short: 'g' },
     skipped: { type: 'string' },
+    slowest: { type: 'string' },
   }
   try {
     return parseArgs({ allowPositionals: true, options })
@@ -51,7 +55,7 @@ function parseArguments() {
 function selectFiles(files) {
   const missing = files.find((file) => !existsSync(file))
   if (missing !== undefined) exitWithError(`there is no test file ${missing}`)
-  if (files.length > 0) return files.map((file) => relative('', file))
+  if (files.length > 0) return [...new Set(files.flatMap((path) => expandPath(relative('', path))))]
   const linuxFiles = selectLinuxFiles()
   if (process.platform === 'linux') return linuxFiles
   const portableFiles = selectPortableTests(linuxFiles)
@@ -59,6 +63,15 @@ function selectFiles(files) {
     `# on ${process.platform}, only ${portableFiles.length} of ${allTests().length} test files run, and leaks are not checked: the rest needs Linux`,
   )
   return portableFiles
+}
+
+function expandPath(path) {
+  if (!statSync(path || '.').isDirectory()) return [path]
+  const isInFolder = (file) => path === '' || file.startsWith(`${path}/`)
+  const files = selectLinuxFiles().filter(isInFolder)
+  if (files.length > 0) return files
+  const hint = allTests().some(isInFolder) ? ' of this kind: add --all' : ''
+  exitWithError(`the folder ${path} has no test file${hint}`)
 }
 
 function selectLinuxFiles() {
@@ -94,7 +107,9 @@ async function run({ name: group = 'skipped', files, titles }, program) {
   const { SKIP_LOG, ...env } = { ...process.env, ...filter }
   const done = t.spawn(command, args, { buffered: true, timeout, stdio: 'pipe', env }, name)
   const { reported, skipped } = watchTests(done.subtest.parser)
+  const readFileTimes = watchFileTimes(done.subtest.parser)
   await (reportProcess?.(name, done) ?? done)
+  fileTimes.push(...readFileTimes(Date.now()))
   if (SKIP_LOG !== undefined) logSkipped(SKIP_LOG, files, skipped)
   for (const title of titles ?? []) {
     if (!reported.has(title)) failRun(`"${title}" was skipped before, and is not in ${name} now`)
@@ -106,6 +121,7 @@ async function run({ name: group = 'skipped', files, titles }, program) {
   return reported.size
 }
 
+const fileTimes = []
 const processes =
   skipLog === undefined ? groupIntoProcesses(selectFiles(positionals)) : readSkipLog(skipLog)
 const programs = await compileAll(
@@ -133,5 +149,6 @@ const longJobsPerCpu = process.env.CI === undefined ? 2 : 1
 const jobsPerCpu = long || all ? longJobsPerCpu : 3
 t.jobs = jobsPerCpu * availableParallelism()
 const testCounts = await Promise.all(processes.map((each, at) => run(each, programs[at])))
+if (slowest) console.log(formatSlowestFiles(fileTimes, Number(slowest)))
 if (grep && t.passing() && testCounts.every((count) => count === 0))
   failRun(`no test matches ${grep}`)

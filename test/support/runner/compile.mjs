@@ -7,6 +7,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
+import { fileStartComment } from './file-times.mjs'
 import { writeChangedFiles } from './write-changed.mjs'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
@@ -81,10 +82,11 @@ const sequentialCheck = `import t from 'tap'; if (t.jobs !== 1) t.fail('a file h
  * Runs before each file, so that none depends on the files before it in its process. On Node.js 26,
  * importing tap adds `--no-warnings` to NODE_OPTIONS, which would hide warnings in child processes.
  */
-const prologue = `
-  import 'tap'
+const prologueFor = (file) => `
+  import t from 'tap'
   import { useGenerousTimeScale } from './test/support/harness/time-scale.js'
   useGenerousTimeScale()
+  t.before(() => t.comment('${fileStartComment}', ${JSON.stringify(file)}, Date.now()))
   if (process.env.TEST_NODE_OPTIONS) process.env.NODE_OPTIONS = process.env.TEST_NODE_OPTIONS
   else delete process.env.NODE_OPTIONS
 `
@@ -99,8 +101,8 @@ const entryPlugin = (programs) => ({
     }))
     // One module per file, because a module is evaluated only once.
     onResolve({ filter: /^prologue:/ }, ({ path }) => ({ path, namespace: 'prologue' }))
-    onLoad({ filter: /^/, namespace: 'prologue' }, () => ({
-      contents: prologue,
+    onLoad({ filter: /^/, namespace: 'prologue' }, ({ path }) => ({
+      contents: prologueFor(path.slice('prologue:'.length)),
       resolveDir: root,
     }))
     onLoad({ filter: /^/, namespace: 'program' }, ({ path }) => ({

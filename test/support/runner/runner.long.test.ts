@@ -18,6 +18,13 @@ const cases = [
   [[file, '--grep=crashes'], {}, 1, /^last words\n {2}the process ended with SIGKILL$/m],
   [[file, '--grep=nothing'], {}, 1, /^not ok no test matches nothing$/m],
   [['test/missing.test.ts'], {}, 2, /^there is no test file test\/missing.test.ts$/m],
+  [
+    ['test/unit/protocol/', '--slowest=2'],
+    {},
+    0,
+    /^# the slowest files:\n(# +\d+ s {2}test\/unit\/protocol\/.*\n){2}# \{/m,
+  ],
+  [['docs'], {}, 2, /^the folder docs has no test file$/m],
 ] as const
 
 function runRunner(args: readonly string[], variables: object = {}) {
