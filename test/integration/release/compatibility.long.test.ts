@@ -12,6 +12,7 @@ import {
   currentCheckout,
   firstRelease,
   releases,
+  sampleReleases,
   skipWithoutHistory,
 } from './releases.js'
 import { listPublicSurface } from './surface/all.js'
@@ -73,7 +74,7 @@ test('compatibility: the public surface of every release still exists, except fo
   skip: skipWithoutHistory,
 }, async (t) => {
   const surfaces = new Map<string, string[]>()
-  for (const commit of releases) {
+  for (const commit of sampleReleases(releases)) {
     const folder = buildRelease(commit)
     const lines = [...(await listPublicSurface(t, folder)), ...listLogLines(folder)]
     t.ok(
@@ -112,7 +113,7 @@ test('compatibility: the types of every release still exist, except for intentio
   const currentTypes = declarationsOfBuild(t, currentCheckout)
   const isIntentional = (change: string) =>
     Object.values(intentionalTypeChanges).some((pattern) => pattern.test(change))
-  for (const commit of releases) {
+  for (const commit of sampleReleases(releases)) {
     const changes = findTypeChanges(declarationsOfBuild(t, buildRelease(commit)), currentTypes)
     t.same(
       changes.filter(

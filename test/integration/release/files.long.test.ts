@@ -16,6 +16,7 @@ import {
   currentCheckout,
   install,
   releases,
+  sampleReleases,
   skipWithoutHistory,
 } from './releases.js'
 
@@ -77,7 +78,7 @@ test('removed installation: the server keeps serving and answers ctl, even witho
   await server.end(t)
 })
 
-for (const commit of releases) {
+for (const commit of sampleReleases(releases)) {
   test(`replaced installation: ${commit} and this release can overwrite each other while one is running`, {
     skip: skipWithoutHistory,
   }, async (t) => {

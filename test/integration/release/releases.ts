@@ -32,7 +32,17 @@ export const releases = [
   '6969163e',
   '6bff1324',
   '40f2dc48',
+  'bbf4bba0',
 ] as const
+
+/**
+ * Of the releases for which a test repeats, the oldest and the newest, because each must be built.
+ * `npm run suite -- release` sets ALL_RELEASES=1.
+ */
+export function sampleReleases<Commit>(commits: readonly Commit[]): readonly Commit[] {
+  if (process.env.ALL_RELEASES === '1') return commits
+  return commits.filter((_, index) => index === 0 || index === commits.length - 1)
+}
 
 /** It has no admin interface, no messages, and only the entry points for HTTP and SCGI. */
 export const firstRelease = releases[0]

@@ -22,13 +22,14 @@ import {
   firstRelease,
   install,
   releases,
+  sampleReleases,
   skipWithoutHistory,
 } from './releases.js'
 
 /** How many times a server is upgraded and downgraded. Use `ROUNDS=5` for measurements. */
 const rounds = Number(process.env.ROUNDS ?? 1)
 
-const laterReleases = releases.filter((commit) => commit !== firstRelease)
+const laterReleases = sampleReleases(releases.filter((commit) => commit !== firstRelease))
 
 /** A directory whose `current` symlink points to one of several releases. */
 class ReleaseDirectory extends DeployDirectory {

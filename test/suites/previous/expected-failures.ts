@@ -13,33 +13,7 @@ export interface ExpectedFailure {
   readonly dependsOnTiming?: boolean
 }
 
-export const expectedFailures: readonly ExpectedFailure[] = [
-  {
-    file: 'test/integration/cli/rollback.test.ts',
-    title: /^rollback: restores the previous code and settings.* > should match pattern/,
-    corrected: "the message did not say that an upgrade also deploys the symlink's target",
-  },
-  {
-    file: 'test/integration/cli/exported-start.long.test.ts',
-    title: /runs once in each kid of .* in vain for 2 log lines/,
-    corrected: 'a reload served the export of an app that listens itself after 10 s',
-  },
-  {
-    file: 'test/integration/cli/export-ports.long.test.ts',
-    title: /^exported app: a late listen.* in vain for 2 log lines/,
-    corrected: 'an upgrade completed before the app had reached its database',
-  },
-  {
-    file: 'test/integration/process/large-responses.long.test.ts',
-    title: /sendTimeout cuts it in the kernel too .* in vain for the reset/,
-    corrected: 'sendTimeout discarded a response that the kernel had in full',
-  },
-  {
-    file: 'test/unit/cli/pm2-commands.test.ts',
-    title: /^pm2 commands: an unsupported command or flag .* > should match pattern/,
-    corrected: 'the hint dropped the value of --env',
-  },
-]
+export const expectedFailures: readonly ExpectedFailure[] = []
 
 /** Helpers of the release's tests that no longer fit, each with its successor in this checkout. */
 export const replacedHelpers: Readonly<Record<string, string>> = {}

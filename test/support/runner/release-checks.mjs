@@ -21,6 +21,11 @@ export function listChecks(suitesFolder) {
       suite: version === '22' ? ['nodes', '--quick'] : ['nodes'],
       env: { NODES: version },
     })),
+    {
+      name: 'all-releases',
+      suite: ['nodes', '--all', 'test/integration/release'],
+      env: { NODES: '20', ALL_RELEASES: '1' },
+    },
     plain('conformance'),
     { name: 'third-party', suite: ['conformance', '--apps', '', ...suitesFlag] },
     ...['explore', 'operators'].map(plain),
