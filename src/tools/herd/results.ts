@@ -13,7 +13,7 @@ type Infer<Schema> = DeepReadonly<z.infer<Schema>>
 /** Any line of the file. The first describes the run; the others are in measurement order. */
 export type ResultLine = RunLine | MeasurementLine | UnavailableLine | TimelineLine
 
-/** The version of the record format. docs/dev/contributing.md explains when to increment it. */
+/** The version of the record format. docs/dev/conventions.md explains when to increment it. */
 export const formatVersion = 1
 
 const countSchema = z.number().int().nonnegative()

@@ -6,7 +6,7 @@
 /*
  * A key without a number is version 1. An incompatible change needs a new key, and a copy that does
  * not find its key must cope without it. Only `HttpService` carries its own version, because a
- * handler without the key would be mistaken for an app. See docs/dev/contributing.md.
+ * handler without the key would be mistaken for an app. See docs/dev/conventions.md.
  */
 
 /** On a socket: the `Kid` that serves it. */

@@ -17,7 +17,7 @@ export const firstInheritedFd = 3
 
 /**
  * The version of everything that passes between the two parents: this JSON, the answer, and the
- * store's lines. docs/dev/contributing.md explains when to raise it. Version 2 is written only with
+ * store's lines. docs/dev/conventions.md explains when to raise it. Version 2 is written only with
  * client limits, so that a release that would ignore their variables refuses to take over.
  */
 const handoverVersion = 2
