@@ -14,6 +14,23 @@ export function isOtherProject(ownProject: Project, serverProjects: readonly Pro
   )
 }
 
+/**
+ * The index of the only server of `ownProject`, given the projects of each server, or -1 if there is
+ * any doubt. A similar path raises a doubt but selects nothing: /srv/2 may be another customer.
+ */
+export function findOnlyServerIndex(
+  ownProject: Project,
+  servers: readonly (readonly Project[])[],
+): number {
+  const [projects, rival] = servers.filter((each) => !isOtherProject(ownProject, each))
+  if (projects === undefined || rival !== undefined) return -1
+  const isExact = ({ path, realPath }: Project): boolean =>
+    path === ownProject.path || realPath === ownProject.realPath
+  // The last project has the server's code. The first may only be where the user started it.
+  const hasOwnCode = !isOtherProject(ownProject, projects.slice(-1))
+  return hasOwnCode && projects.some(isExact) ? servers.indexOf(projects) : -1
+}
+
 function isSameProject(ownProject: Project, otherProject: Project): boolean {
   const anyPathPairMatches = (test: (own: string, other: string) => boolean): boolean =>
     [ownProject.path, ownProject.realPath].some(

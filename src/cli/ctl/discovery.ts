@@ -24,7 +24,7 @@ import {
 import { readProcessStat } from '../../system/processes/stat.js'
 import { findListenerPid } from '../../system/sockets/connect-unix.js'
 import { explainUnknownName } from '../pm2-commands.js'
-import { isOtherProject } from '../project-match.js'
+import { findOnlyServerIndex, isOtherProject } from '../project-match.js'
 import { listUidsOfStartingServers } from '../starting-servers.js'
 import {
   ControlClient,
@@ -355,6 +355,20 @@ export function makeReadOnlyIfForeign(found: FoundServer): FoundServer {
   return found
 }
 
+/** The only server of the working directory's project. Undefined if there is any doubt. */
+export function findServerOfProject(servers: SearchResult): FoundServer | undefined {
+  const directory = workingDirectory()
+  const ownProject = directory === undefined ? undefined : findProject(directory)
+  if (ownProject === undefined || servers.unresponsiveServers.length > 0) return undefined
+  const active = servers.responsiveServers.filter(isActive)
+  const projects = active.map(({ report }) => report.projects)
+  const server = active[findOnlyServerIndex(ownProject, projects)]
+  if (server === undefined || server.isInOtherNamespace) return undefined
+  // A server can claim any directory, so that must not draw root away from another user's.
+  const isTrusted = isOwnProcess(server) || active.every((each) => haveSameOwner(each, server))
+  return isTrusted ? server : undefined
+}
+
 /** The pid of the multi-server supervisor that started this process, if any. */
 export function supervisorPid(pid: number): number | undefined {
   const parent = readProcessStat(pid)?.parent
@@ -364,22 +378,24 @@ export function supervisorPid(pid: number): number | undefined {
 }
 
 /**
- * Selects the target server by socket, pid or name, or else this user's only server. A parent that
- * has handed over to a new one is ignored unless its pid is given. An unresponsive server counts,
- * because it may be the intended one.
+ * Selects the target server by socket, pid or name, or else the only server of this project or
+ * user. A parent that has handed over to a new one is ignored unless its pid is given. An
+ * unresponsive server counts, because it may be the intended one.
  * @throws NoServerError, RequestRefusedError, UsageError
  */
 export async function chooseServer(
   selector: ServerSelector,
   timeoutMs?: number,
 ): Promise<ControlClient> {
-  const { control } = selector
+  const { control, pid, name } = selector
   if (control !== undefined) {
     const owner = findServerThatWouldCrash(control)
     if (owner !== undefined) throw crashProneServerError(owner)
     return new ControlClient(control)
   }
-  return selectServer(await findSelectableServers(selector, timeoutMs), selector).controlClient
+  const servers = await findSelectableServers(selector, timeoutMs)
+  const own = pid === undefined && name === undefined ? findServerOfProject(servers) : undefined
+  return (own ?? selectServer(servers, selector)).controlClient
 }
 
 /**

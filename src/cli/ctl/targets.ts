@@ -14,6 +14,7 @@ import {
   type FoundServer,
   type FoundSupervisor,
   findSelectableServers,
+  findServerOfProject,
   findSupervisors,
   formatOwnerSuffix,
   haveSameOwner,
@@ -78,8 +79,11 @@ export async function chooseTargets(
     }
   }
   const server = selectServer(servers, selector)
+  return targetOneServer(server, await findSupervisors(readProcessStat(server.report.pid)?.parent))
+}
+
+function targetOneServer(server: FoundServer, lists: readonly FoundSupervisor[]): CommandTargets {
   const { controlClient, report } = server
-  const lists = await findSupervisors(readProcessStat(report.pid)?.parent)
   const list = lists.find((each) => findMemberReport(each, server) !== undefined)
   const member = list && findMemberReport(list, server)
   return {
@@ -166,14 +170,17 @@ function describeList(list: FoundSupervisor): string {
 }
 
 /**
- * Without a selection: the only server, or all servers of the only list. If there are more, the
- * list whose file is in the working directory, if the command clearly means it.
+ * Without a selection: the only server of this project or user, or all servers of the only list. If
+ * there are more, the list whose file is in the working directory, if the command clearly means it.
  */
 async function chooseDefaultTargets(
   foundServers: SearchResult,
   command: string,
 ): Promise<CommandTargets> {
   const lists = await findSupervisors()
+  // In the project of a list, the command may mean all its servers, even those that are down.
+  const own = lists.every(isOtherProjectsList) ? findServerOfProject(foundServers) : undefined
+  if (own !== undefined) return targetOneServer(own, lists)
   // A list in this container is meant even while none of its servers is running.
   const servers = lists.some(isOwnProcess) ? withoutOtherNamespaces(foundServers) : foundServers
   const { responsiveServers, unresponsiveServers } = preferSessionDirectory(servers)

@@ -3,7 +3,7 @@
 import { chmodSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { runForStdout } from '../../support/harness/run.js'
+import { CliRun, runForStdout } from '../../support/harness/run.js'
 import { UserSession } from './user-session.js'
 
 const withoutKids = '--kid false --min-spare 0 --listen 127.0.0.1:0'
@@ -89,4 +89,18 @@ test('discovery: root finds the server that a user has started from cron', {
   const env = { PREFORKD_TMPDIR: user.directory }
   t.match(await runForStdout(t, ['stop', '--pid', `${server.pid}`], { env }), /^stopped /)
   t.equal(await server.end(t), 0)
+})
+
+test("discovery: inside a project, a bare command selects that project's only server", async (t) => {
+  const user = new UserSession(t, { 'shop/package.json': {}, 'blog/package.json': {} })
+  const inside = (name: string) => ({ ...user.runOptions(), cwd: user.path(name) })
+  const start = (name: string) => new CliRun(t, withoutKids.split(' '), inside(name))
+  const [shop, blog] = [start('shop'), start('blog')]
+  await Promise.all([shop.ready(), blog.ready()])
+  t.match((await user.run('stop', 2)).stderr, /several servers are running/)
+  t.match(await runForStdout(t, ['status'], inside('blog')), `pid ${blog.pid}`)
+  t.match(await runForStdout(t, ['stop'], inside('shop')), `pid ${shop.pid}`)
+  t.equal(await shop.end(t), 0)
+  t.equal(await new CliRun(t, ['stop'], inside('shop')).end(t), 3, 'the other one is left alone')
+  await blog.stop(t)
 })

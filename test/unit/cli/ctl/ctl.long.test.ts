@@ -6,7 +6,7 @@ import type { Command } from 'commander'
 import { type Test, test } from 'tap'
 import { adminSubcommand } from '../../../../src/cli/ctl/flags.js'
 import type { ListMemberReport } from '../../../../src/features/admin/list-report.js'
-import { findProject } from '../../../../src/features/admin/project.js'
+import { findProject, type Project } from '../../../../src/features/admin/project.js'
 import type { ServerReport } from '../../../../src/features/admin/report/report.js'
 import { serverReport } from '../../../support/fakes/fixed-reports.js'
 import {
@@ -16,6 +16,7 @@ import {
   replaceStdio,
   startMockControl,
 } from '../../../support/fakes/mock-control.js'
+import { shortTempDirectory } from '../../../support/harness/addresses.js'
 import { waitUntil } from '../../../support/harness/processes.js'
 
 /** Linux has no pids this high, so /proc has no entries for the mock servers. */
@@ -278,6 +279,27 @@ test("ctl: with several servers running, defaults to this directory's server lis
   await addList([{ name: 'y' }], listPid + 2, '/elsewhere')
   t.match(await run('ctl start y'), 'exit 2: several lists have a server y')
   t.strictSame(elsewhere.posts, [])
+})
+
+test("ctl: selects this project's only server, unless a silent server or a list may be meant", async (t) => {
+  const { directory, addServer, addList, run } = setUp(t)
+  const elsewhere = shortTempDirectory(t)
+  const createProjects = (path: string) => {
+    writeFileSync(join(path, 'package.json'), '{}')
+    return { projects: [findProject(path) as Project] }
+  }
+  await addServer('a', pidA, createProjects(directory))
+  const other = await addServer('b', pidB, createProjects(elsewhere))
+  const list = await addList([{ name: 'a', pid: pidA }], listPid, elsewhere)
+  for (const line of ['ctl park', 'ctl stop']) t.match(await run(line), `pid ${pidA})\nexit 0`)
+  t.strictSame(list.posts, ['/stop?name=a'], 'its supervisor does not restart it')
+
+  const several = 'exit 2: several servers are running'
+  await addList([{ name: 'x', state: 'ended' }], listPid + 1)
+  t.match(await run('ctl stop'), several)
+  other.replies['/status'] = refusal('broken')
+  t.match(await run('ctl park'), several)
+  t.strictSame(other.posts, [])
 })
 
 test('ctl prompt: runs one command per line, and survives mistakes', async (t) => {

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import type { Command } from 'commander'
 import { type Test, test } from 'tap'
 import { adminSubcommand } from '../../../../src/cli/ctl/flags.js'
+import { findProject, type Project } from '../../../../src/features/admin/project.js'
 import { serverReport } from '../../../support/fakes/fixed-reports.js'
 import {
   describeFailure,
@@ -136,4 +137,19 @@ test("list as root: tolerates invalid answers and symlinks among another user's 
     output,
     /^stderr: preforkd: .*5000004.sock sent an invalid answer\n.* \\x1b\[2J .*exit 0$/s,
   )
+})
+
+test("ctl as root: a server's project decides only among the servers of one user", {
+  skip,
+}, async (t) => {
+  const { listenAs, run } = setUp(t)
+  const own = findProject(process.cwd()) as Project
+  const foreign = { ...own, path: '/blog', realPath: '/blog' }
+  const addServer = (uid: number, pid: number, project: Project) =>
+    listenAs(uid, `${pid}.sock`, { '/status': serverReport({ pid, projects: [project] }) })
+  await addServer(alice, pidA, own)
+  await addServer(alice, pidB, foreign)
+  t.match(await run('ctl park'), `pid ${pidA})\nexit 0`)
+  await addServer(bob, pidB, foreign)
+  t.match(await run('ctl park'), 'exit 2: several servers are running')
 })

@@ -3,7 +3,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { isOtherProject } from '../../../../src/cli/project-match.js'
+import { findOnlyServerIndex, isOtherProject } from '../../../../src/cli/project-match.js'
 import {
   findProject,
   findServerProjects,
@@ -128,4 +128,27 @@ test('findServerProjects: includes the directories of code and configuration, bu
       [code, ''],
     ],
   )
+})
+
+test("findOnlyServerIndex: selects a project's server only if there is no doubt", async (t) => {
+  // biome-ignore format: one row a line
+  const table: [title: string, own: string, servers: string[][], index: number][] = [
+    ['beside another project', '/shop', [['/blog'], ['/shop']], 1],
+    ['through a symlink', '/data/shop', [['/shop ->/data/shop'], ['/blog']], 0],
+    ['after a switch of the symlink', '/a/current ->/a/2', [['/a/current ->/a/1'], ['/blog']], 0],
+    ['with its code in a package', '/shop', [['/shop', '/shop/node_modules/next'], ['/blog']], 0],
+    ['in an app of a monorepo', '/repo/a', [['/repo', '/repo/a'], ['/repo', '/repo/b']], 0],
+    ['in the root of a monorepo', '/repo', [['/repo/a'], ['/blog']], -1],
+    ['with two servers', '/shop', [['/shop'], ['/shop']], -1],
+    ['with none', '/shop', [['/blog'], ['/wiki']], -1],
+    ['beside an unknown project', '/shop', [['/shop'], []], -1],
+    ['with only an unknown project', '/shop', [['/blog'], []], -1],
+    ['beside another release', '/shop/v2', [['/shop/v2'], ['/shop/v1']], -1],
+    ['with only a similar path', '/customers/1', [['/customers/2'], ['/blog']], -1],
+    ['where another app was started', '/shop', [['/shop', '/blog'], ['/wiki']], -1],
+  ]
+  for (const [title, own, servers, index] of table) {
+    const projects = servers.map((each) => each.map(parseProject))
+    t.equal(findOnlyServerIndex(parseProject(own), projects), index, title)
+  }
 })
