@@ -158,7 +158,7 @@ const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) =>
   rollback: createPostCommand<RollbackResult>('/rollback', ({ message }) => `${message}\n`, true),
   stop: runStop,
   upgrade: runUpgrade,
-  resize: createPostCommand((context) => `/resize?by=${encodeFirstArg(context)}`, 'resized'),
+  resize: createPostCommand((context) => `/resize?by=${encodeFirstArg(context)}`, describeResize),
   recycle: createPostCommand('/kids/N/recycle', 'it will exit once its replacement is up'),
   kill: createPostCommand('/kids/N/kill', 'killed'),
   signal: createPostCommand(
@@ -173,6 +173,12 @@ const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) =>
     (context) => `/log-level?level=${encodeFirstArg(context)}`,
     'changed',
   ),
+}
+
+/** Servers up to 0.9.0 do not send `fixed`. */
+function describeResize({ maxKids, fixed }: { maxKids?: number; fixed?: boolean }): string {
+  if (fixed !== false) return 'resized\n'
+  return `resized\nthe pool autoscales, so this sets only its maximum: maxKids is now ${maxKids}; for a fixed number, set kids\n`
 }
 
 /** A server with a control socket is running. For the others, see list-commands.ts. */

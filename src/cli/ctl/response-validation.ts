@@ -181,6 +181,7 @@ const shapesByPath: Readonly<Record<string, ShapeValidator>> = {
   '/upgrade': reloadResultShape,
   '/start': reloadResultShape,
   '/wait': reloadResultShape,
+  '/resize': objectShape({ maxKids: optionalShape(numberShape) }),
   '/stop': objectShape({ cuts: optionalShape(listShape(objectShape())) }),
   '/drains': objectShape({
     cuts: listShape(objectShape()),

@@ -166,7 +166,7 @@ export function handleKey(view: ViewState, key: string, kids: readonly KidReport
       })
     case '+':
     case '-': {
-      const successMessage = `${key === '+' ? 'add' : 'remove'} one kid`
+      const successMessage = `${key === '+' ? 'raise' : 'lower'} the pool's limit by one kid`
       return askConfirmation(successMessage, { path: `/resize?by=${key}1`, successMessage })
     }
     default:

@@ -58,7 +58,7 @@ export const commandUsages = {
   rollback: ['', 'Cancel a canary, or reload the previous release. Symlinks are not changed.'],
   stop: ['[now]', 'Shut down gracefully and wait for the exit; now drops all connections.'],
   upgrade: ['', 'Start a new parent from the files on disk, and wait until it is up.'],
-  resize: ['+1|-1', 'Add or remove one kid.'],
+  resize: ['+1|-1', 'Change kids by one, or only maxKids if the pool autoscales.'],
   recycle: ['N', 'Replace a kid after it has finished its connections.'],
   kill: ['N', 'Kill a kid. Its connections are lost.'],
   signal: ['N NAME', 'Send a signal to a kid, such as USR2.'],

@@ -16,3 +16,10 @@ test('ctl: resizes a running server, reports its status, and stops it', async (t
   t.match(await ctl('stop'), /^stopped/)
   t.equal(await run.end(t), 0)
 })
+
+test('ctl resize: says that it changes only the maximum of an autoscaling pool', async (t) => {
+  const site = new Site(t)
+  const run = await site.start(['--kid', 'false', '--min-spare', '0', '--max-kids', '3'])
+  t.match(await site.ctl('resize +1'), /^resized \(.*\)\n.* only its maximum: maxKids is now 4;/)
+  await run.stop(t)
+})

@@ -182,7 +182,7 @@ test('top screen: the footer shows the current keys or prompt, and the help scre
   const footer = (view: Partial<ViewState>) => screen({}, view).at(-1)
   t.match(footer({}), /^q quit .* sort \(kid\)/)
   t.match(footer({ isPaused: true }), /^space resume/)
-  t.equal(footer(handleKey(initialView, '-', []).view), 'remove one kid?')
+  t.equal(footer(handleKey(initialView, '-', []).view), "lower the pool's limit by one kid?")
   const help = screen({}, { showsHelp: true }, { rows: 5 })
   t.match(help, [/^preforkd shop/, /^$/, /select a kid/])
   t.match(screen({}, { showsHelp: true }).at(-2), /kids: +! blocked +! late/)

@@ -52,7 +52,7 @@ test('top: a confirmation counts only if it is typed at least 500 ms after the p
   clock.advance(1)
   t.notMatch(peek(), 'y or n', "the previous question's timer does not count")
   clock.advance(499)
-  t.match(peek(), 'add one kid? y or n')
+  t.match(peek(), "raise the pool's limit by one kid? y or n")
   replies['/resize'] = refusal('at the limit')
   t.match(press('y'), 'waiting for the server')
   await shown('at the limit')

@@ -188,9 +188,9 @@ test('control routes: /status shows a change at once, and /stop responds once th
   const stops: unknown[] = []
   Object.assign(server, { resize, stop: async (options: object) => stops.push(options) })
   t.match(await call('/status'), '"maxKids":4')
-  t.equal(await call('/resize?by=-1'), '{"ok":true,"maxKids":3}')
+  t.equal(await call('/resize?by=-1'), '{"ok":true,"maxKids":3,"fixed":false}')
   t.match(await call('/status'), '"maxKids":3')
-  t.equal(await call('/resize?by=+1'), '{"ok":true,"maxKids":4}')
+  t.equal(await call('/resize?by=+1'), '{"ok":true,"maxKids":4,"fixed":false}')
   t.strictSame([await call('/log-level?level=debug'), server.log.level], [ok, 'debug'])
   const responses = [call('/stop'), call('/stop?graceful=no')]
   t.equal(await Promise.race([...responses, nextTurn('pending')]), 'pending')
