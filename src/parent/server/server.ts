@@ -135,6 +135,12 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     return parent?.releases.listSymlinks(parent.state) ?? []
   }
 
+  /** The parent's variables when the current release was deployed. */
+  readReleaseEnvironment(): Readonly<NodeJS.ProcessEnv> {
+    const { parent } = this.#lifecycle
+    return parent?.releases.releaseOf(parent.state.generations.current).env ?? process.env
+  }
+
   get lastReload(): ReloadReport | undefined {
     return this.reloads.lastReport
   }

@@ -68,7 +68,7 @@ test('--update-env: the saved NODE_ENV survives a resume and the rollback of a l
   rmSync(account.path('current'))
   symlinkSync('2', account.path('current'))
   for (const command of ['reload', 'rollback']) {
-    await account.output([command])
+    t.notMatch(await account.output([command]), '--update-env')
     t.equal(await fetchReport(account), 'staging', command)
     t.match(await account.output(['startup']), 'NODE_ENV=staging', command)
   }
@@ -128,4 +128,19 @@ test('PREFORKD_ALLOW_FROM: warns if it is empty, unless the file sets allowFrom'
   t.notMatch(await account.output(['reload']), warning)
   await stopServers(account)
   t.match(account.readLog('a'), warning)
+})
+
+test('rollback: says that the variables of a later --update-env return, and they do', async (t) => {
+  const account = new Account(t)
+  for (const release of [1, 2]) account.write(`${release}/server.js`, reportingApp('env.KEY'))
+  symlinkSync('1', account.path('current'))
+  await account.output([...serverFlags, 'current/server.js'], { env: { KEY: 'revoked' } })
+  rmSync(account.path('current'))
+  symlinkSync('2', account.path('current'))
+  await account.output(update, { env: { KEY: 'rotated' } })
+  t.match(await account.output(['rollback']), 'later --update-env return with the next reload')
+  t.equal(await fetchReport(account), 'revoked')
+  await account.output(['reload'])
+  t.equal(await fetchReport(account), 'rotated')
+  await stopServers(account)
 })

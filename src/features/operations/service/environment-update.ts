@@ -37,6 +37,13 @@ export function updatedVariables(): Variables {
   return updates.applied
 }
 
+/** Whether an update is in effect that `env`, an earlier copy of the environment, does not have. */
+export function hasUpdatesSince(env: Readonly<NodeJS.ProcessEnv>): boolean {
+  return Object.entries(updates.applied).some(
+    ([name, value]) => process.env[name] === value && env[name] !== value,
+  )
+}
+
 /** The same as the callers sent them, for a process that adds the command's variables anew. */
 export function requestedVariables(): Variables {
   return updates.requested

@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { enterReplacedDirectory } from '../../../common/directory.js'
 import { firstLineOfError, KidError, UsageError } from '../../../common/errors.js'
 import type { LogEvent, LogMessage } from '../../../common/log-events.js'
+import { isSideBySideCheck } from '../../../core/rollout/rollout-record.js'
 import type { Options, PreforkerConfig } from '../../../options/registry.js'
 import type { InstanceCountNotice } from '../../../parent/server/multiple-instances.js'
 import type { Preforker } from '../../../parent/server/preforker.js'
@@ -19,7 +20,12 @@ import { processTitlePrefix } from '../../../protocol/kid-settings.js'
 import type { FileTrust } from '../../../system/processes/file-trust.js'
 import { describeRemovedNode } from '../../../system/processes/preforkd-command.js'
 import { disableCoreDumps, useBatchScheduling } from '../../../system/processes/process.js'
-import { type CommandVariables, updateEnvironment, type Variables } from './environment-update.js'
+import {
+  type CommandVariables,
+  hasUpdatesSince,
+  updateEnvironment,
+  type Variables,
+} from './environment-update.js'
 import { reapOrphans } from './orphans.js'
 import { PidFile } from './pid-file.js'
 import { checkEnvOption, readFileVariables, ShadowedVariables } from './shadowed-variables.js'
@@ -210,9 +216,16 @@ export class Service {
   rollback(): Promise<RollbackResult> {
     const server = this.#server
     return this.#withReloadingStatus(async () => {
+      const { parent } = server
+      // Ending a canary fails its reload, which undoes its update.
+      const restoresRelease = parent !== undefined && !isSideBySideCheck(parent.state)
       const result = await server.rollback()
       this.#applyLogLevel()
-      return result
+      if (!restoresRelease || !hasUpdatesSince(server.readReleaseEnvironment())) return result
+      // The updates are not discarded, because they may be rotated secrets.
+      const note = 'the variables of a later --update-env return with the next reload or upgrade'
+      const { release, message } = result
+      return { release, message: `${message}; ${note}` }
     })
   }
 

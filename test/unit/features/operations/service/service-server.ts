@@ -60,6 +60,7 @@ export class ServiceServer extends ScriptedServer {
   park = () => this.record('park')
   parkAndWait = () => this.record('parkAndWait')
   promote = () => this.record('promote')
+  readReleaseEnvironment = () => process.env
   rollback = () => this.record('rollback')
   prepareUpgrade = () => this.record('prepareUpgrade')
   handOverListeners = () => this.record('handOver')
