@@ -10,7 +10,6 @@ import {
   type ReleaseAssessment,
   type ResponseCounts,
 } from '../../core/rollout/verdict.js'
-import type { StateView } from '../../core/state-view.js'
 import { stringifyDuration } from '../../options/durations.js'
 import type { Options } from '../../options/registry.js'
 import {
@@ -32,17 +31,14 @@ export function canaryUpLogLine({
   return ['info', { event: 'canary.started', kid, generation }, text]
 }
 
-export function canaryAcceptedLogLine(
-  effect: ReportedEffectOf<'canaryAccepted'>,
-  hasOldRequests = false,
-): LogLine {
+export function canaryAcceptedLogLine(effect: ReportedEffectOf<'canaryAccepted'>): LogLine {
   const { generation, durationMs, isPromoted, evidence } = effect
   const fields = {
     generation,
     requests: evidence.candidate.requests,
     errors: countErrors(evidence.candidate),
   }
-  const { verdict, detail } = describeCheck(evidence, '', hasOldRequests)
+  const { verdict, detail } = describeCheck(evidence)
   if (isPromoted)
     return [
       'info',
@@ -73,28 +69,17 @@ export interface CheckReport {
 
 const skipReasonTexts: Record<Exclude<CheckSkipReason, 'notRequested'>, string> = {
   noOldKids: 'no old kid was serving',
-  noTraffic: 'there was no traffic',
+  // There may be traffic all the same: older requests, or HTTP/2 `stream` events, as in gRPC.
+  noTraffic: 'the reload saw no request that it can judge',
   acceptsItself: 'the server accepts its connections itself',
   mixedReleases: 'the last reload left kids of two releases running',
   interrupted: 'the check was interrupted',
 }
 
-/** Whether kids from before `generation` serve requests, which a check does not count as traffic. */
-export function hasRequestsInOldKids(state: StateView | undefined, generation: number): boolean {
-  return [...(state?.kids.values() ?? [])].some(
-    (kid) => kid.generation < generation && kid.held > 0,
-  )
-}
-
 /** `whyNotRequested` is used if the reload did not ask for a check. */
-export function describeCheck(
-  check: CheckResult,
-  whyNotRequested = '',
-  hasOldRequests = false,
-): CheckReport {
-  const noTraffic = hasOldRequests ? 'no new request arrived' : skipReasonTexts.noTraffic
+export function describeCheck(check: CheckResult, whyNotRequested = ''): CheckReport {
   if ('skipReason' in check) {
-    const texts = { ...skipReasonTexts, noTraffic, notRequested: whyNotRequested }
+    const texts = { ...skipReasonTexts, notRequested: whyNotRequested }
     return { verdict: 'not checked', detail: texts[check.skipReason] }
   }
   const { candidate, old, countsResponses, countsConnections, guardReason } = check
@@ -111,7 +96,7 @@ export function describeCheck(
     passed: counts,
     noRequests:
       old.requests === 0
-        ? noTraffic
+        ? skipReasonTexts.noTraffic
         : `no request reached the new release (old release: ${old.requests})`,
     noStatusCodes: `only crashes can be detected for this server; ${counts}`,
     replacedByGuard: `a new kid used too much memory and was replaced (${guardReason}); ${counts}`,

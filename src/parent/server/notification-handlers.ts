@@ -20,7 +20,7 @@ import {
   type ReportedEffectOf,
   statusLogLine,
 } from '../reporting/log-lines.js'
-import { canaryAcceptedLogLine, canaryUpLogLine, hasRequestsInOldKids } from './canary-lines.js'
+import { canaryAcceptedLogLine, canaryUpLogLine } from './canary-lines.js'
 import type { ConnectionReports } from './connection-reports.js'
 import { prepareCrashEvent } from './crash-events.js'
 import { DegradationLog } from './degradations.js'
@@ -322,8 +322,7 @@ const notificationHandlers: {
     log: canaryUpLogLine,
   },
   canaryAccepted: {
-    log: (accepted, { parent }) =>
-      canaryAcceptedLogLine(accepted, hasRequestsInOldKids(parent?.state, accepted.generation)),
+    log: canaryAcceptedLogLine,
   },
   canaryFailed: { apply: (notification, { reloads }) => void reloads.onCanaryFailed(notification) },
   canaryAborted: { apply: (notification, { reloads }) => reloads.onCanaryAborted(notification) },

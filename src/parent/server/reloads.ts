@@ -29,7 +29,6 @@ import {
   describeCanaryFailure,
   describeCheck,
   describeWayToDeploy,
-  hasRequestsInOldKids,
 } from './canary-lines.js'
 import type { ChangeQueue } from './change-queue.js'
 import type { ServerLifecycle } from './lifecycle.js'
@@ -84,8 +83,6 @@ export class ReloadController {
   #reloadAbortSignal = new AbortController().signal
   /** Why that reload has asked for no check. */
   #checkSkipReason: string | undefined
-  /** Whether requests were running when it began. With `--single`, none is left at its end. */
-  #hadRequests = false
   /** The last kid of the release under test that has died. */
   #deadCanary: DeadKid | undefined
 
@@ -273,11 +270,10 @@ export class ReloadController {
 
   /** Completes a reload whose new kids have taken over. */
   onReloaded({ generation, check }: ReportedEffectOf<'reloaded'>): void {
-    const { releases, state } = this.#lifecycle.parent as Parent
-    const hasOldRequests = this.#hadRequests || hasRequestsInOldKids(state, generation)
+    const { releases } = this.#lifecycle.parent as Parent
     this.lastReport = {
       release: releases.releaseOf(generation).directory,
-      check: describeCheck(check, this.#checkSkipReason, hasOldRequests),
+      check: describeCheck(check, this.#checkSkipReason),
     }
     this.#lifecycle.reporter.logger.info(
       { event: 'reload.completed', ...this.lastReport },
@@ -455,7 +451,6 @@ export class ReloadController {
     this.#reloadResult = result
     this.#reloadAbortSignal = signal
     this.#deadCanary = undefined
-    this.#hadRequests = hasRequestsInOldKids(parent.state, parent.state.generations.last + 1)
     this.#checkSkipReason = 'skipReason' in plan ? plan.skipReason : undefined
     const previousLogLevel = this.#lifecycle.options.logLevel
     parent.reload(release, 'skipReason' in plan ? undefined : plan, memoryPlan?.drainsFirst)

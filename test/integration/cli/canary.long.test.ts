@@ -1,5 +1,7 @@
 /** `preforkd reload --canary`, and every way in which a canary ends. */
 
+import { connect } from 'node:http2'
+import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
 import { sendRequest } from '../../support/clients/http.js'
 import { Traffic } from '../../support/clients/traffic.js'
@@ -107,7 +109,7 @@ test('canary: the option applies to SIGHUP, and the reload completes when its ti
   site.link('two', releaseFiles('two'))
   run.signal('SIGHUP')
   await run.logged(/^canary: generation 2 runs on kid \d+ for 500ms/)
-  await run.logged(/^generation 2 was not checked: there was no traffic/)
+  await run.logged(/^generation 2 was not checked: the reload saw no request that it can judge/)
   await run.logged(/^reloaded/)
   t.same(await kids(), ['2/0', '2/1'])
   await run.stop(t)
@@ -162,4 +164,31 @@ test('canary: is rejected if two releases cannot share the traffic', async (t) =
     const args = ['--canary=1m', flag, site.path('current', 'server.js')]
     await assertCheckFails(t, args, 2, /^canary is not possible: with /)
   }
+})
+
+test('canary: a rollback does not announce the variables of the canary that it ends', async (t) => {
+  const { site, run } = await start(t)
+  const args = ['reload', '--update-env', '--canary', '10m', '--control', site.path('control')]
+  const reload = new CliRun(t, args, { env: { KEY: 'new' } })
+  await run.logged(/^canary: generation 2 runs/)
+  t.match(await site.ctl('rollback'), /^ended the canary(?!.*--update-env)/)
+  t.equal(await reload.end(t), 1)
+  await run.stop(t)
+})
+
+test('reload check: does not deny the traffic of an HTTP/2 stream app, such as gRPC', async (t) => {
+  const site = new Site(t)
+  site.link('one', {
+    'server.js': `require('node:http2').createServer().listen(0).on('stream', (stream) => {
+      stream.respond()
+      stream.end('ok')
+    })`,
+  })
+  const run = await site.start(['--kids', '1', 'current/server.js'])
+  const { port } = new URL((await site.status()).url)
+  const session = connect(`http://127.0.0.1:${port}`)
+  for (let i = 0; i < 20; i++) await text(session.request())
+  t.match(await site.ctl('reload'), 'was not checked: the reload saw no request that it can judge')
+  session.destroy()
+  await run.stop(t)
 })

@@ -52,7 +52,7 @@ for (const flags of [[], ['--reload-step', '0']]) {
     t.equal(await reload.end(t), 0)
     t.match(reload.stderr, /^preforkd: old kid 1 has 5\d\d s left to finish POST \/600000\n/)
     t.equal(reload.stderr.split('POST').length, 2)
-    t.match(reload.stdout, /was not checked: no new request arrived\n/)
+    t.match(reload.stdout, /was not checked: the reload saw no request that it can judge\n/)
     await client.drop()
     await run.stop(t)
   })

@@ -161,7 +161,10 @@ test('describeCheck: "not checked" comes with its reason and the counts', async 
     'a new kid used too much memory and was replaced (maxRss: 1 GB); 12 of 40',
   )
   t.match(detailOf(responseCounts(7), false), /^only crashes .*: 7$/)
-  t.equal(describeCheck({ skipReason: 'noTraffic' }, 'unused').detail, 'there was no traffic')
+  t.equal(
+    describeCheck({ skipReason: 'noTraffic' }, 'unused').detail,
+    'the reload saw no request that it can judge',
+  )
   t.equal(describeCheck({ skipReason: 'notRequested' }, 'forced').detail, 'forced')
 })
 
