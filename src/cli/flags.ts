@@ -296,6 +296,12 @@ const serverFlagHints: ReadonlyMap<string, string> = new Map([
   ['--start-timeout', 'use --ready-timeout'],
   ['--max-requests', 'use --max-connections'],
   ['--graceful-timeout', 'use --stop-timeout'],
+  ['--metrics', 'use --status 9000, which serves Prometheus metrics at /metrics'],
+  [
+    '--log-format',
+    'the log is text on a terminal, and JSON in a pipe, a file or with --log-file -',
+  ],
+  ['--overload-message', 'use --overload-reply'],
 ])
 
 const herdHint = 'to test your own server, start it, and type preforkd herd test PORT'

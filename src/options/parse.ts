@@ -268,6 +268,9 @@ const foreignOptionHints: ReadonlyMap<string, string> = new Map([
   ['maxMemory', 'use maxRss to replace a large kid gracefully, or killRss to kill it'],
   ['minKids', 'use minSpare for a minimum of idle kids, or kids for a fixed number'],
   ['maxRequests', 'use maxConnections'],
+  ['metrics', "use status: '9000', which serves Prometheus metrics at /metrics"],
+  ['logFormat', "the log is text on a terminal, and JSON in a pipe, a file or with logFile: '-'"],
+  ['overloadMessage', 'use overloadReply'],
   ['timeout', 'use hangTimeout for a blocked kid, or connectionTimeout for a slow connection'],
 ])
 

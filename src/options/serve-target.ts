@@ -49,3 +49,7 @@ export function usesBuiltinKid(serves: ServeTarget): serves is BuiltinKidTarget 
 /** The advice for a `handler` that cannot be served. */
 export const appHint =
   'if it is an app that calls listen(), start it without --handler (library: use app)'
+
+/** Advice for a handler module that exports nothing to serve. */
+export const exportHint =
+  'export your handler with "export default handle", or in CommonJS "module.exports = handle"'

@@ -88,7 +88,7 @@ const handlerErrors: ExpectedErrors = {
   './named.mjs': / has no default export; it exports handle; .* without --handler /,
   './text.mjs': / has a default export that is not a function: string; /,
   './listens.cjs':
-    / exports nothing; if it is an app that calls listen\(\), start it without --handler /,
+    / exports nothing; .*"module.exports = handle"; if it is an app that calls listen\(\), start it without --handler /,
   './express.mjs': / exports an HTTP app, which needs --protocol http; .* without --handler /,
   './setup.mjs': /exports setup, but it is not a function: number$/,
   './base.mjs': 'setup failed: Error: no base',

@@ -174,6 +174,12 @@ t.test(
       ['--timeout 30', /^unknown option --timeout: use --hang-timeout .* --connection-timeout /],
       ['--max-memory 200MB', /^unknown option --max-memory: use --max-rss .* --kill-rss /],
       ['--max-requests 1', /^unknown option --max-requests: use --max-connections$/],
+      ['--handler h.js --metrics 0', /^unknown option --metrics: use --status .* \/metrics$/],
+      [
+        '--handler h.js --log-format=json',
+        /^unknown option --log-format: .* JSON .* --log-file -$/,
+      ],
+      ['--overload-message busy', /^unknown option --overload-message: use --overload-reply$/],
       ['conform -w', /^unknown option '-w'$/],
     ] as const) {
       t.throws(() => parseFlags(line.split(' ')), { message }, line)

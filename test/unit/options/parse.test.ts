@@ -393,6 +393,7 @@ t.test(
       [{ handlr: 'h.js' }, 'unknown option "handlr", did you mean handler?'],
       [{ minConnections: 1 }, 'unknown option "minConnections"'],
       [{ 'max-kids': 1 }, 'unknown option "max-kids", did you mean maxKids?'],
+      [{ overloadMessage: 'busy' }, 'unknown option "overloadMessage": use overloadReply'],
       [{ workers: 1 }, 'unknown option "workers": use kids'],
       [
         { port: 1 },

@@ -3,7 +3,7 @@
 import { pathToFileURL } from 'node:url'
 import { KidError, summarizeError } from '../../../common/errors.js'
 import type { LoadedModule } from '../../../kid/runtime/handler/handler.js'
-import { appHint, type Protocol } from '../../../options/serve-target.js'
+import { appHint, exportHint, type Protocol } from '../../../options/serve-target.js'
 import { explainUnreadableFile } from '../../../system/files/unreadable.js'
 import { isHttpHandler } from './detect-http-handler.js'
 import { explainLoadError, explainSkippedRequireHook } from './load-errors.js'
@@ -63,20 +63,20 @@ export function requireDefaultFunction(
   }
   if (typeof module.default === 'function') return module.default as () => unknown
   if (hasNoExports(module.default)) {
-    throw new KidError(`handler ${path} exports nothing; ${appHint}`)
+    throw new KidError(`handler ${path} exports nothing; ${exportHint}; ${appHint}`)
   }
   throw new KidError(
     `handler ${path} has a default export that is not a function: ${typeof module.default}; ${suggestExport(module.default)}${appHint}`,
   )
 }
 
-/** Advice for a module that exports a function by name. Empty if it has none. */
+/** Advice on the default export, which names a function that the module exports, if any. */
 function suggestExport(exported: unknown): string {
   const names = Object.entries(exported ?? {})
     .filter(([name, value]) => typeof value === 'function' && !hookNames.includes(name))
     .map(([name]) => name)
   const name = names.find((each) => each.startsWith('handle')) ?? names[0]
-  if (name === undefined) return ''
+  if (name === undefined) return `${exportHint}; `
   return `to serve its function ${name}, make that the default export: "export default ${name}", or in CommonJS add "module.exports.default = module.exports.${name}"; `
 }
 

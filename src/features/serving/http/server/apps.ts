@@ -1,8 +1,9 @@
 /** Detects the framework of an exported app and returns an HTTP server for it. */
 
 import { createServer, type RequestListener, Server } from 'node:http'
+import { isDeepStrictEqual } from 'node:util'
 import { KidError } from '../../../../common/errors.js'
-import { appHint } from '../../../../options/serve-target.js'
+import { appHint, exportHint } from '../../../../options/serve-target.js'
 import { isHttp2Server } from './server-kinds.js'
 
 /** An app, normalized to a server and lifecycle hooks. */
@@ -48,8 +49,10 @@ export function resolveApp(
     if (hasMethod(value, 'fetch'))
       return wrapRequestListener(createFetchListener(value, appDescription, load))
   }
+  // A CommonJS module without exports is imported as an empty object.
+  const hint = isDeepStrictEqual(value, {}) ? `${exportHint}; ${appHint}` : appHint
   throw new KidError(
-    `${appDescription} is not an app: it is ${describeValue(value)}, but must be ${expectedAppDescription}; ${appHint}`,
+    `${appDescription} is not an app: it is ${describeValue(value)}, but must be ${expectedAppDescription}; ${hint}`,
   )
 }
 

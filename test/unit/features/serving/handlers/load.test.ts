@@ -37,13 +37,19 @@ test('loadModule: finds the handler and its hooks in each module format', async 
 
 test('loadModule: names what is wrong with a module', async (t) => {
   const table = [
-    ['', /has no default export; it exports nothing; .* without --handler/],
+    [
+      '',
+      /has no default export; it exports nothing; .*"export default handle".* without --handler/,
+    ],
     ['export const a = 1, b = 2', /has no default export; it exports a, b; /],
     [`${handler}export const teardown = 1`, /exports teardown, but it is not a function: number$/],
     [`${handler}export const warmRequests = 'GET /'`, /exports warmRequests, but/],
     [`${handler}export const warmRequests = ['GET /', '/']`, /exports warmRequests, but/],
     [`${handler}export const allowHalfOpen = 'on'`, /neither true nor false: string$/],
-    ['export default {}', /exports nothing; if it is an app that calls listen\(\)/],
+    [
+      'export default {}',
+      /exports nothing; .*"module.exports = handle"; if it is an app that calls listen\(\)/,
+    ],
     ['export default { listen() {} }', /exports an HTTP app, which needs --protocol http; /],
     ['export default { port: 80 }', /default export that is not a function: object; /],
     ['export function setup() {}; export function run() {}', /"export default run"/],

@@ -8,7 +8,7 @@ import t from 'tap'
 import { kidOf } from '../../../../../src/features/serving/http/index.js'
 import { resolveHttpLimits } from '../../../../../src/features/serving/http/limits/limits.js'
 import { http, prepareHttp } from '../../../../../src/features/serving/http/server/http-service.js'
-import { appHint } from '../../../../../src/options/serve-target.js'
+import { appHint, exportHint } from '../../../../../src/options/serve-target.js'
 import { fetchBody, sendRequest } from '../../../../support/clients/http.js'
 import { rawGet } from '../../../../support/clients/raw-http.js'
 import { waitUntil, withTimeout } from '../../../../support/harness/processes.js'
@@ -24,20 +24,20 @@ const expectedKinds =
   'must be a (req, res) function, a node:http or node:http2 server, or an Express, Fastify, Koa or Hono app'
 
 t.test('prepareHttp: an export that is not an app is described in the error', async (t) => {
-  for (const [found, name] of [
+  for (const [found, name, hint = appHint] of [
     [null, 'null'],
     [undefined, 'undefined'],
     ['app', 'a string'],
     [8000, 'a number'],
     [[app], 'an array'],
-    [{}, 'an object without keys'],
+    [{}, 'an object without keys', `${exportHint}; ${appHint}`],
     [{ app, port: 1 }, 'an object with app, port'],
     [new Map(), 'an instance of Map'],
     [createNetServer(), 'an instance of Server'],
   ] as const) {
     await t.rejects(prepare({ default: found }), {
       name: 'KidError',
-      message: `the default export of handler ${path} is not an app: it is ${name}, but ${expectedKinds}; ${appHint}`,
+      message: `the default export of handler ${path} is not an app: it is ${name}, but ${expectedKinds}; ${hint}`,
     })
   }
   // A caller of http() can await a promise first. A CommonJS module cannot, so its promise is
