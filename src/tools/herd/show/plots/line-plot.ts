@@ -85,6 +85,8 @@ export function drawLinePlot(plot: LinePlot): Plot {
   )
   const toPixels = ([px, py]: Point): [number, number] => [x.toPixel(px), y.toPixel(py)]
   const ends = series.map(({ points }) => toPixels(points.at(-1) as Point))
+  // The leader of a curve that ends early would look like its flat continuation.
+  const hasSwatches = endsAtSameHeight || ends.some(([x]) => Math.round(x) < plotArea.right)
   const heights = layOutLabels(
     // Dividing by 1000 barely changes the height, but sorts the labels by x.
     ends.map(([x, y]) => (endsAtSameHeight ? plotArea.top + x / 1000 : y)),
@@ -102,7 +104,7 @@ export function drawLinePlot(plot: LinePlot): Plot {
       renderPath(isStepChart ? toSteps(pixels) : pixels, { class: 'curve' }),
       ...errorRanges.map(([from, to]) => drawErrorBar(toPixels(from), toPixels(to), offsetPx)),
       ...(hasMarkers || pixels.length === 1 ? pixels.map(drawDot) : []),
-      endsAtSameHeight
+      hasSwatches
         ? drawSwatch(heights[i] as number)
         : drawLeaderLine(endX, endY, heights[i] as number),
       renderLabel(labelX, (heights[i] as number) + 4, name),

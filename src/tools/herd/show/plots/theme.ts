@@ -92,7 +92,7 @@ export const plotCss = `
 .plot .end{text-anchor:end}
 .plot .middle{text-anchor:middle}
 .plot .curve{fill:none;stroke:currentColor;stroke-width:2;stroke-linejoin:round}
-.plot .leader{fill:none;stroke:currentColor;stroke-width:1;opacity:.55}
+.plot .leader{fill:none;stroke:currentColor;stroke-width:1;stroke-dasharray:1 3}
 .plot .range{stroke:currentColor;stroke-width:1.5;opacity:.75}
 .plot .front{fill:none;stroke:var(--edge);stroke-width:1.5;stroke-dasharray:4 3}
 .plot .dot,.plot .bar{fill:currentColor}

@@ -141,6 +141,20 @@ t.test('herd plots: handle empty, zero, huge and tiny values', async (t) => {
   }
 })
 
+t.test('switches plot: no line crosses pool sizes that were not measured', async (t) => {
+  const lines = [
+    sampleMeasurement('epoll', 'sweep', 1, 1),
+    ...sweepKidCounts.map((kids) => sampleMeasurement('accept', 'sweep', kids, 1)),
+  ]
+  const svg = draw(drawContextSwitchPlot(cells(...lines), 'sweep'))
+  const epoll = findElements(svg, { class: 'c2' })[0] as XmlNode
+  for (const { attributes } of findElements(epoll, { name: 'path' })) {
+    const xs = [...String(attributes.d).matchAll(/[ML]([\d.]+)/g)].map(([, x]) => Number(x))
+    t.ok(Math.max(...xs) - Math.min(...xs) < 20, `${attributes.d} is short`)
+  }
+  t.strictSame(textLabels(epoll), ['epoll'])
+})
+
 t.test('switches plot: has a dot per kid count, error bars, and a label per line', async (t) => {
   const lines = [1, 2, 3].flatMap((round) =>
     (['accept', 'epoll'] as const).flatMap((name) =>
