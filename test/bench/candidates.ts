@@ -146,6 +146,7 @@ function commandsOf(
     case 'preforkd':
     case 'before':
     case 'fifo':
+    case 'own-log':
       return {
         start: [
           preforkdCli,
@@ -153,6 +154,7 @@ function commandsOf(
           `${workers}`,
           ...flags,
           ...(server === 'fifo' ? fifoFlags : []),
+          ...(server === 'own-log' ? ['--env', `LOG_FILE=${outputName}`] : []),
           ...kidArguments(spec, port),
         ],
         reload: (pid) => [preforkdCli, 'reload', '--pid', `${pid}`],

@@ -9,6 +9,7 @@ export const serverNames = {
   handler: 'Default pool, handler',
   before: 'preforkd, other build',
   fifo: 'preforkd with fifo',
+  'own-log': 'preforkd, own log file',
   'cluster-rr': 'node:cluster',
   'cluster-none': 'SCHED_NONE',
   'cluster-tick': 'SCHED_NONE, fast nextTick',

@@ -89,7 +89,10 @@ export const releases = {
   good: { title: 'Good release', file: 'release-good.mjs' },
 } as const
 
-export const ordinaryServers = measuredServers.filter((server) => server !== 'watt')
+export const ordinaryServers: readonly Server[] = [
+  ...measuredServers.filter((server) => server !== 'watt'),
+  'own-log',
+]
 
 /** In requests/s. The high rate comes first, because it gets V8 to optimize sooner. */
 export const ordinaryRates = { high: 1_000, low: 200 } as const
