@@ -32,3 +32,18 @@ export function explicitTimeoutMs(
 ): number | undefined {
   return limits.given.includes(name) ? (limits[name] ?? Number.POSITIVE_INFINITY) : undefined
 }
+
+interface DrainGraceSettings {
+  readonly given: readonly string[]
+  readonly drainGrace?: number | undefined
+  readonly stopTimeout: number
+}
+
+/**
+ * The `drainGrace` that is in effect. Undefined means `off` only if the user has set it: the parent
+ * does not know that a TCP handler serves HTTP, and up to 0.9.0 it sends no default for an app.
+ */
+export function drainGraceMs({ given, drainGrace, stopTimeout }: DrainGraceSettings): number {
+  if (given.includes('drainGrace')) return drainGrace ?? 0
+  return drainGrace ?? Math.min(requestLimits.keepAliveTimeout, stopTimeout / 2)
+}

@@ -1,10 +1,11 @@
-/** A pool that shrinks by itself disconnects nobody, and shrinks once its clients have left. */
+/** A pool that shrinks by itself closes only idle connections. */
 
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { connect } from 'node:http2'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
+import { Connection } from '../../support/clients/http.js'
 import { portOf } from '../../support/clients/tcp.js'
 import { letTimePass, waitUntil } from '../../support/harness/processes.js'
 import { CliRun, fixture } from '../../support/harness/run.js'
@@ -77,6 +78,16 @@ test('shrinking pool', async (t) => {
       },
     )
   }
+
+  void t.test("shrinking pool: an app's client may pause between its requests", async (t) => {
+    const run = await startEmptyPool(t, 'http')
+    const connection = new Connection(run.address())
+    t.equal((await connection.request()).status, 200)
+    await letTimePass(2_500)
+    t.equal((await connection.request()).status, 200)
+    await connection.disconnect()
+    await run.stop(t)
+  })
 
   void t.test('shrinking pool: an idle HTTP/1 connection does not keep its kid', async (t) => {
     const run = await startEmptyPool(t, 'http')

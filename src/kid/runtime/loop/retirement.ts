@@ -1,5 +1,6 @@
 /** Answers `retire`, with which the parent asks whether a kid can leave without cutting anything. */
 
+import { drainGraceMs } from '../../../options/request-limits.js'
 import { FIRST_REQUEST_TIMEOUT_MS } from '../../../protocol/first-request.js'
 import { RETIRING } from '../../../protocol/statuses.js'
 import type { Connections } from './connections.js'
@@ -58,7 +59,7 @@ export class Retirement {
    */
   get #isUnused(): boolean {
     const { connections } = this.#kid
-    return connections.areAllIdleKeepAlive(connections.settings.drainGrace ?? 0)
+    return connections.areAllIdleKeepAlive(drainGraceMs(connections.settings))
   }
 
   /** If the check fails, the kid stays: that costs memory for an hour, but no job. */

@@ -6,7 +6,7 @@ import type { Server, Socket } from 'node:net'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import { type ServedConnection, slotOf } from '../../../../kid/runtime/contract.js'
 import type { Handler, Kid, KidListener } from '../../../../kid/runtime/handler/handler.js'
-import { requestLimits } from '../../../../options/request-limits.js'
+import { drainGraceMs } from '../../../../options/request-limits.js'
 import { type HttpLimits, resolveHttpLimits } from '../../http/limits/limits.js'
 import { attachServer } from '../../http/server/attach.js'
 import { serverHooks } from '../../http/server/server-hooks.js'
@@ -135,16 +135,13 @@ export class ConnectionRouter {
 
   /** Our timeouts are off, because Node.js enforces those of the app's own server. */
   get #httpLimits(): HttpLimits {
-    const { given, drainGrace = 0, stopTimeout } = this.#settings
     return {
       ...resolveHttpLimits({
         headersTimeout: noTimeout,
         requestTimeout: noTimeout,
         sendTimeout: noTimeout,
       }),
-      drainGrace: given.includes('drainGrace')
-        ? drainGrace
-        : Math.min(requestLimits.keepAliveTimeout, stopTimeout / 2),
+      drainGrace: drainGraceMs(this.#settings),
     }
   }
 

@@ -1,4 +1,4 @@
-/** When a kid that is recycled between jobs agrees to `retire`. */
+/** When a kid agrees to `retire`. */
 
 import { test } from 'tap'
 import { Retirement } from '../../../../../src/kid/runtime/loop/retirement.js'
@@ -38,3 +38,17 @@ test('recycling: a first request that arrives in time runs without a drain', asy
   kid.io.advance(5_000)
   t.strictSame(kid.log, ['job'])
 })
+
+for (const [title, settings, graceMs] of [
+  ['the default of its parent', { drainGrace: 5_000, stopTimeout: 9_000 }, 5_000],
+  ['no value from its parent', { stopTimeout: 30_000 }, 5_000],
+  ['no value and a short stopTimeout', { stopTimeout: 4_000 }, 2_000],
+  ["the user's drainGrace", { given: ['drainGrace'], drainGrace: 15_000 }, 15_000],
+  ['drainGrace off', { given: ['drainGrace'], stopTimeout: 30_000 }, 0],
+] as const)
+  test(`retire: with ${title}, a kid's connections must be idle for ${graceMs} ms`, async (t) => {
+    const { connections } = new TestKid(settings)
+    const calls = t.capture(connections, 'areAllIdleKeepAlive', () => false)
+    await new Retirement({ connections, service: undefined, announceAndDrain() {} }).onRetire()
+    t.strictSame(calls.args(), [[graceMs]])
+  })
