@@ -3,6 +3,7 @@
  * `preforkd ctl` for profiles.
  */
 
+import type { Socket } from 'node:net'
 import type { WebSocket } from 'ws'
 import { loadBuiltinModule } from '../../common/builtins.js'
 import { SystemError } from '../../common/errors.js'
@@ -27,20 +28,22 @@ export class InspectorClient {
   readonly #pendingCalls = new Map<number, PendingCall>()
   readonly #listeners = new Map<string, RawEventListener>()
   readonly address: string
-  /** Resolves when the connection has closed for any reason. Never rejects. */
+  /** Resolves when either side has ended the session. Never rejects. */
   readonly closed: Promise<void>
+  #resolveClosed: (() => void) | undefined
+  #tcpSocket: Socket | undefined
   #lastId = 0
 
   private constructor(socket: WebSocket) {
     this.#socket = socket
     this.address = socket.url
     socket.on('message', (data) => this.#onMessage(data as Buffer))
+    socket.once('upgrade', (response) => {
+      this.#tcpSocket = response.socket
+    })
+    socket.once('close', () => this.#endSession())
     this.closed = new Promise((resolve) => {
-      socket.once('close', () => {
-        for (const { reject } of this.#pendingCalls.values()) reject(connectionClosedError())
-        this.#pendingCalls.clear()
-        resolve()
-      })
+      this.#resolveClosed = resolve
     })
   }
 
@@ -57,8 +60,8 @@ export class InspectorClient {
       perMessageDeflate: false,
       maxPayload: maxMessageBytes,
     })
-    const stop = () => socket.terminate()
     const client = new InspectorClient(socket)
+    const stop = () => client.close()
     if (signal.aborted) stop()
     signal.addEventListener('abort', stop)
     return new Promise<InspectorClient>((resolve, reject) => {
@@ -92,9 +95,23 @@ export class InspectorClient {
     this.#listeners.set(event, listener)
   }
 
-  /** Closes the connection immediately. */
+  /**
+   * Ends the session immediately, but the connection with a close frame. If Node.js 20 reads EOF
+   * while it has messages to send, it dies of SIGSEGV in `TcpHolder::WriteRaw`.
+   */
   close(): void {
-    this.#socket.terminate()
+    this.#socket.close()
+    // ws waits up to 30 s for the reply, which must not keep this process alive. It has no unref().
+    this.#tcpSocket?.unref()
+    Reflect.get(this.#socket, '_closeTimer')?.unref()
+    this.#endSession()
+  }
+
+  #endSession(): void {
+    this.#socket.removeAllListeners('message')
+    for (const { reject } of this.#pendingCalls.values()) reject(connectionClosedError())
+    this.#pendingCalls.clear()
+    this.#resolveClosed?.()
   }
 
   #onMessage(data: Buffer): void {

@@ -68,6 +68,27 @@ for (const [cause, end] of Object.entries<(connection: Connection) => void>({
   })
 }
 
+t.test(
+  'InspectorClient: an abort sends a close frame, and does not wait for the reply',
+  async (t) => {
+    const { client, inspector, abort } = await connect(t)
+    const countHandles = (kind: string) =>
+      process.getActiveResourcesInfo().filter((each) => each === kind).length
+    inspector.pause()
+    const pending = client.call('A.a').catch((error) => error.code)
+    const expected = [countHandles('Timeout'), countHandles('TCPSocketWrap') - 1]
+    abort.abort()
+    t.strictSame(['Timeout', 'TCPSocketWrap'].map(countHandles), expected, 'the process may exit')
+    t.equal(await withTimeout(pending, 'the call'), 'ECONNRESET')
+    await client.closed
+    client.on('A.late', () => t.fail('an event has arrived after the session'))
+    inspector.send('{"method":"A.late"}')
+    inspector.resume()
+    const [code] = await withTimeout(once(inspector, 'close'), 'the close frame')
+    t.equal(code, 1_005, 'without a close frame, the code is 1006')
+  },
+)
+
 t.test('InspectorClient: open rejects if it was aborted, or is refused', async (t) => {
   const expected = { message: /^connecting to the inspector of a kid failed with / }
   const { address } = await startInspector(t)

@@ -44,7 +44,7 @@ async function startSpinning(t: Test, directory: string, code: string) {
       'the inspector to close',
     )
   }
-  return { inspection, address: /ws:\S+/.exec(stderr)?.[0] ?? '', release }
+  return { kid, inspection, address: /ws:\S+/.exec(stderr)?.[0] ?? '', release }
 }
 
 const spin =
@@ -68,6 +68,27 @@ test('KidInspector: takes a source-mapped stack, then resumes the kid and closes
   t.strictSame(frame, { name: 'spin', file: `file://${directory}/app.ts`, line: 5, column: 3 })
   t.notOk(inspection.isBusy)
   await release()
+})
+
+test('KidInspector: a session that a suspended kid has not closed hinders neither the next one nor its exit', async (t) => {
+  const { kid, inspection, release } = await startSpinning(t, shortTempDirectory(t), scriptOf(spin))
+  const abandoned = inspection.withInspector(async (client) => {
+    await captureJsStack(client, defaultTimeoutMs)
+    kid.kill('SIGSTOP')
+    const call = client.call('Debugger.enable')
+    client.close()
+    return call
+  }, defaultTimeoutMs)
+  await t.rejects(abandoned, /ECONNRESET/)
+  kid.kill('SIGCONT')
+  const frames = await inspection.withInspector(
+    (client) => captureJsStack(client, defaultTimeoutMs),
+    defaultTimeoutMs,
+  )
+  t.ok(frames?.some(({ name }) => name === 'spin'))
+  await release()
+  kid.stdin.end()
+  t.strictSame(await once(kid, 'exit'), [0, null])
 })
 
 const spinInChild = `function spin() {
