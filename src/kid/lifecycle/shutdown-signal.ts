@@ -75,6 +75,8 @@ export class ShutdownSignal {
     this.#markReceived()
     // Libraries such as signal-exit do nothing unless their listener is the only one.
     process.off(signal, kidListener)
+    // But after the app's `once` listener, signal-exit would be alone and cut that listener's work.
+    if (signal === 'SIGINT' && countSignalExitListeners() > 0) process.on(signal, ignoreSignal)
     // A library may remove the last listener and signal itself to kill the process. But teardown
     // must still run.
     process.on('removeListener', (name) => {
@@ -93,7 +95,7 @@ export class ShutdownSignal {
       )
       this.#markDone()
     }
-    process.on(signal, this.#markDone)
+    process.on(signal, this.#markDone).off(signal, ignoreSignal)
   }
 
   /** pm2 stops apps with SIGINT, so one that was written for pm2 may listen only for that. */

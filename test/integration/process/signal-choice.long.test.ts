@@ -18,3 +18,17 @@ for (const [code, expected] of [
     await run.stop(t)
     t.strictSame(run.lines(/^got /), [`got ${expected}`, 'got onExit'])
   })
+
+for (const ending of ['process.exit()', "process.kill(process.pid, 'SIGINT')", 'return'])
+  test(`stop: signal-exit does not cut a once('SIGINT') listener that ends with ${ending}`, async (t) => {
+    const source = `process.once('SIGINT', async () => {
+        await require('node:timers/promises').setTimeout(300)
+        console.log('got saved')
+        ${ending}
+      })
+      require('signal-exit').onExit(() => console.log('got onExit'))
+      require('node:http').createServer().listen(0)`
+    const run = await startServer(t, [join(t.testdir({ 'app.cjs': source }), 'app.cjs')])
+    await run.stop(t)
+    t.strictSame(run.lines(/^got /), ['got saved', 'got onExit'])
+  })
