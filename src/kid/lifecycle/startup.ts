@@ -7,6 +7,7 @@ import { installInspectorSignal } from '../../system/processes/inspector-signal.
 import { closeInheritedKidFiles } from '../../system/processes/kid-files.js'
 import { releaseFreeMemory } from '../../system/processes/own-memory.js'
 import { disableCoreDumps, useBatchScheduling } from '../../system/processes/process.js'
+import { logWithoutBlocking } from '../runtime/handler/log.js'
 import { takeStartupInfo } from '../runtime/loop/startup-info.js'
 import { makeStdioBlocking } from './blocking-stdio.js'
 import type { KidFeature } from './feature.js'
@@ -64,9 +65,10 @@ async function createKid(
 ): Promise<KidProcess> {
   // If the Node.js binary was replaced after the parent started, the new one is at the old path.
   process.execPath = process.execPath.replace(/ \(deleted\)$/, '')
-  makeStdioBlocking()
   const startupInfo = takeStartupInfo(process.env)
   const { settings } = startupInfo
+  makeStdioBlocking(settings)
+  if (settings.redirectedFds?.includes(2)) logWithoutBlocking()
   const isWorker = settings.primaryPid !== undefined
   recordServedFiles(settings)
   installInspectorSignal(settings.parent)

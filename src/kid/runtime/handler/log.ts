@@ -2,11 +2,19 @@
 
 import { createRequire } from 'node:module'
 import { inspect } from 'node:util'
-import type { LogFn, Logger, pino } from 'pino'
+import type { DestinationStream, LogFn, Logger, pino } from 'pino'
 import type { LogEvent } from '../../../common/log-events.js'
 import { acceptForeignPinoSymbols } from '../../../common/pino-symbols.js'
 
 let log: Logger | undefined
+let destination: DestinationStream | undefined
+
+/** For a stderr that may have no reader, where pino would retry a write for ever. */
+export function logWithoutBlocking(): void {
+  // A Console ignores EPIPE. The app may have patched the global one.
+  const { Console } = console
+  destination = { write: (line) => new Console(process.stderr).log(line.trimEnd()) }
+}
 
 /**
  * Created on first use, because pino takes 20 ms to load. It writes synchronously to stderr, from
@@ -17,7 +25,7 @@ export function openLog(level: string): Logger {
     const createPino = createRequire(import.meta.url)('pino') as typeof pino
     log = createPino(
       { level, base: null, timestamp: false, hooks: { logMethod: logWithoutThrowing } },
-      createPino.destination({ dest: 2, sync: true }),
+      destination ?? createPino.destination({ dest: 2, sync: true }),
     )
     acceptForeignPinoSymbols(log, createPino.symbols)
   }

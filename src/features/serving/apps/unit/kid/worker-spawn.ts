@@ -33,6 +33,12 @@ export function workerStdio(): unknown[] {
   return Array.from({ length: Math.max(3, stdio.length) }, (_, fd) => stdio[fd])
 }
 
+/** Whether an entry of `stdio` is the primary's stdout or stderr, by name, number or stream. */
+function isPrimaryOutput(entry: unknown): boolean {
+  const target = (entry as { fd?: number } | null | undefined)?.fd ?? entry
+  return target === 'inherit' || target === 1 || target === 2
+}
+
 /**
  * `pipes` are the worker's ends of the plan's pipes. `env` is the app's argument to `fork()`.
  */
@@ -64,6 +70,7 @@ export function spawnWorker(
     }),
     firstListenerFd,
     workerExecArgv: execArgv,
+    redirectedFds: [1, 2].filter((fd) => !isPrimaryOutput(stdio[fd])),
   }
   const isDebugged = inspectPort !== undefined || execArgv.some((arg) => /^--inspect/.test(arg))
   const inspectorFlags = isDebugged ? [] : plan.inspectorFlags
