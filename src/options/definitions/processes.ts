@@ -55,13 +55,20 @@ type EnvironmentVariables = Readonly<Record<string, string>>
 /** Environment variables that the parent sets for each kid, or reads itself. */
 export const reservedEnvPattern = /^(PREFORKD_|LISTEN_(FDS|FDNAMES|PID)$)/
 
-/** Environment variables for kids. Reserved names are rejected. */
+/** The parent deletes some reserved variables, but a cached module may have copied them before. */
+const envAtStart: NodeJS.ProcessEnv = { ...process.env }
+
+/**
+ * Environment variables for kids. A reserved name is rejected, but only ignored if it has this
+ * process's own value, as in `{ ...process.env }`.
+ */
 const envKind: OptionKind<EnvironmentVariables, EnvironmentVariables> = {
   placeholder: undefined,
   parse(input, label) {
     if (typeof input !== 'object' || input === null || Array.isArray(input)) {
       return throwInvalidValue(label, 'an object with string values', input)
     }
+    const variables: Record<string, string> = { ...input }
     for (const [name, value] of Object.entries(input)) {
       const partLabel = labelForPart(label, name)
       if (typeof value !== 'string') return throwInvalidValue(partLabel, 'text', value)
@@ -75,11 +82,13 @@ const envKind: OptionKind<EnvironmentVariables, EnvironmentVariables> = {
           `${partLabel} has more than 128 KiB, which is the limit for an environment variable: put the value in a file of its own`,
         )
       }
-      if (reservedEnvPattern.test(name)) {
+      if (!reservedEnvPattern.test(name)) continue
+      if (value !== process.env[name] && value !== envAtStart[name]) {
         throw new UsageError(`${partLabel} is reserved: preforkd sets it for each kid`)
       }
+      delete variables[name]
     }
-    return { ...input }
+    return variables
   },
   // Show only the names, because the values may be secret.
   format: (value) => JSON.stringify(Object.keys(value)),
