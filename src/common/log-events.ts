@@ -180,6 +180,7 @@ export const logEvents = [
   'admin.socket_recreate_failed',
 
   'log.lines_dropped',
+  'log.records_hidden',
   'log.reopened',
   'log.reopen_failed',
   'log.rotation_failed',

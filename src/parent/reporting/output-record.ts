@@ -26,13 +26,15 @@ const renamedFieldPrefix = 'app_'
 /**
  * Converts any line, and never throws. A JSON object keeps its fields, and everything else becomes
  * the message. `server` is the server's name, which a kid cannot override. An `event` is the kid's
- * own, and is not added or changed: `stream` shows that the line is not the parent's.
+ * own, and is not added or changed: `stream` shows that the line is not the parent's. A user's
+ * logger may add a `hostname` itself, so `keepsHostname` is only for preforkd's own log.
  */
 export function outputLogLine(
   kid: number,
   { stream, text, coloredText = text, unsanitizedText = text }: OutputLine,
   server?: string,
   hasColors = false,
+  keepsHostname = false,
 ): readonly [level: Level, fields: object, text: string] {
   const streamLevel = stream === 'stderr' ? 'warn' : 'info'
   const colors = hasColors ? 'keep' : 'strip'
@@ -65,6 +67,8 @@ export function outputLogLine(
       (isPinoOrBunyan && (name === 'time' || name === 'pid' || name === 'hostname'))
     if (!isRepeated) fields[findUnusedFieldName(name, record, server)] = record[name]
   }
+  if (keepsHostname && isPinoOrBunyan && typeof record.hostname === 'string')
+    fields.hostname = record.hostname
   fields.kid = kid
   fields.stream = stream
   return [level, fields, message.replaceAll('\n', '\\x0a')]

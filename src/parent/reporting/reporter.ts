@@ -17,6 +17,7 @@ export class Reporter {
   readonly log: Log
   readonly #emitter: EventEmitter<PreforkerEvents>
   #outputLogger: Logger | undefined
+  #hasReportedHiddenRecord = false
 
   /**
    * Opens the log, unless the options supply a logger.
@@ -49,15 +50,28 @@ export class Reporter {
     this.logger[level](fields, text)
   }
 
-  /** Writes a line of a kid's output. `server` is the server's name. */
-  writeOutput(kid: number, line: OutputLine, server: string | undefined): void {
+  /** Writes a line of a kid's output. It takes the current options, which a reload may change. */
+  writeOutput(kid: number, line: OutputLine, { name, log, given }: Options): void {
     if (line.bytes !== undefined && this.log.writeRaw !== undefined) {
       this.log.writeRaw(line.stream, line.bytes)
       return
     }
-    const [level, fields, text] = outputLogLine(kid, line, server, this.log.hasColors)
+    const isOwnLog = log === undefined
+    const [level, fields, text] = outputLogLine(kid, line, name, this.log.hasColors, isOwnLog)
     this.#outputLogger ??= createOutputLogger(this.log.logger)
     this.#outputLogger[level](fields, text)
+    if ((level === 'debug' || level === 'trace') && isOwnLog && !given.includes('logLevel'))
+      this.#reportIfHidden(kid, level)
+  }
+
+  /** Under `node`, the record would appear. It stays hidden, because it may hold secrets. */
+  #reportIfHidden(kid: number, level: 'debug' | 'trace'): void {
+    if (this.#hasReportedHiddenRecord || this.logger.isLevelEnabled(level)) return
+    this.#hasReportedHiddenRecord = true
+    this.logger.info(
+      { event: 'log.records_hidden', kid },
+      `log records of the app are hidden: set logLevel to ${level} to see them`,
+    )
   }
 
   /** Emits an event. If a listener throws or rejects, the error is logged and ignored. */

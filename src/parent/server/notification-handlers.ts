@@ -441,7 +441,7 @@ export function createParentEvents(
       if (!wasUp) lifecycle.onEarlyDeath(deadKid)
       reporter.emit('gone', { kid, pid, code: end.code, signal: end.signal })
     },
-    onKidOutput: (kid, line) => reporter.writeOutput(kid, line, lifecycle.options.name),
+    onKidOutput: (kid, line) => reporter.writeOutput(kid, line, lifecycle.options),
     onOutputError: createErrorLog(reporter.logger, "logging a kid's output"),
     onOutputLeftOpen: (kid, pipe) => lifecycle.leftoverPipes.add(kid, pipe),
     onResumedFromPause: (pause) => reporter.write(pauseLogLine(pause)),

@@ -1,9 +1,14 @@
 /** How a line of a kid's output becomes a log record. */
 
+import { EventEmitter } from 'node:events'
 import { pino } from 'pino'
 import { test } from 'tap'
+import { formatRecordLines } from '../../../src/features/monitoring/logs/record-text.js'
+import { parseOptions } from '../../../src/options/parse.js'
 import type { OutputLine } from '../../../src/parent/kids/kid-output.js'
+import { openOnStderr } from '../../../src/parent/reporting/log.js'
 import { createOutputLogger, outputLogLine } from '../../../src/parent/reporting/output-record.js'
+import { Reporter } from '../../../src/parent/reporting/reporter.js'
 
 /** The JSON that a server logs for the line. */
 function logLine(text: string, stream: OutputLine['stream'] = 'stdout', server?: string): string {
@@ -110,4 +115,42 @@ test("the output logger follows the level of the server's logger", async (t) => 
   const outputLogger = createOutputLogger(logger)
   logger.level = 'error'
   t.notOk(outputLogger.isLevelEnabled('warn'))
+})
+
+test("hostname: preforkd's log keeps the string of a pino or bunyan record", async (t) => {
+  for (const [record, expected] of [
+    [{ level: 30, hostname: 'h' }, { hostname: 'h' }],
+    [
+      { hostname: 'h', level: 50, v: 0 },
+      { hostname: 'h', v: 0 },
+    ],
+    [{ level: 30, hostname: { a: 1 } }, {}],
+    [{ level: 'info', hostname: 'h' }, { app_hostname: 'h' }],
+  ]) {
+    const text = JSON.stringify(record)
+    const [, fields] = outputLogLine(3, { stream: 'stdout', text }, undefined, false, true)
+    t.strictSame(fields, { ...expected, kid: 3, stream: 'stdout' }, text)
+  }
+})
+
+test('hostname: the text view hides it', async (t) => {
+  const record = { kid: 3, stream: 'stdout', hostname: 'h', msg: 'a' }
+  t.strictSame(formatRecordLines(record, { colors: 'strip', hasServerName: false }), ['kid 3 | a'])
+})
+
+test("Reporter: a user's logger gets neither a second hostname nor a hint at logLevel", async (t) => {
+  const lines: string[] = []
+  const log = pino(
+    { base: { hostname: 'own' }, timestamp: false },
+    { write: (line) => lines.push(line) },
+  )
+  const options = parseOptions({ kid: 'kid', log })
+  const reporter = new Reporter(new EventEmitter(), options, openOnStderr)
+  for (const level of [20, 30])
+    reporter.writeOutput(
+      3,
+      { stream: 'stdout', text: `{"level":${level},"hostname":"h"}` },
+      options,
+    )
+  t.strictSame(lines, ['{"level":30,"hostname":"own","kid":3,"stream":"stdout","msg":""}\n'])
 })

@@ -41,14 +41,15 @@ export function formatRecordLines(record: Readonly<JsonObject>, style: RecordSty
   const isMessageRepeated = typeof message === 'string' && message.replaceAll('\n', '\\x0a') === msg
   // The message says the same as one of preforkd's events. An app's event may be all that it logs.
   const isOwnEvent = typeof event === 'string' && event.startsWith(kidEventPrefix)
-  const isShown = (name: string) =>
+  const isOmitted = (name: string) =>
     fieldsWithFixedPosition.has(name) ||
+    name === 'hostname' ||
     (name === 'name' && style.hasServerName) ||
     (name === 'message' && isMessageRepeated) ||
     (name === 'event' && isOwnEvent) ||
     name === 'err' ||
     name === 'stack'
-  const appFields = Object.entries(record).filter(([name]) => !isShown(name))
+  const appFields = Object.entries(record).filter(([name]) => !isOmitted(name))
   const details = appFields.length === 0 ? '' : toText(Object.fromEntries(appFields))
   const parts = [toText(isMessageRepeated ? message : msg), details]
   const text = parts.filter((part) => part !== '').join(' ')
