@@ -17,6 +17,8 @@ export class SimulatedPipe {
 
   /** The last read ended in the middle of a line. */
   isMidLine = false
+  /** The last read left text in the pipe: the rest of a line, or whole lines. */
+  wasReadShort = false
   /** One side has closed the pipe. */
   isClosed = false
 
@@ -36,6 +38,7 @@ export class SimulatedPipe {
     buffer.write(bufferedText, 0, length, 'latin1')
     this.bufferedText = bufferedText.slice(length)
     this.isMidLine = bufferedText[length - 1] !== '\n'
+    this.wasReadShort = length < bufferedText.length
     return length
   }
 

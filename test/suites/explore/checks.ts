@@ -271,8 +271,10 @@ export class Checks {
       if (order === undefined || stage === 'killed' || now - order.timeoutStartedAt <= limitMs)
         continue
       if (this.#misbehavingKids.has(number)) continue
-      const previousTurnAt = processes.get(alive.get(number) as SimulatedKid)?.previousTurnAt ?? now
-      if (own.mayMissOrderTimeout && previousTurnAt <= order.timeoutStartedAt) continue
+      const kid = alive.get(number)
+      const previousTurnAt = processes.get(kid as SimulatedKid)?.previousTurnAt ?? now
+      const isUnread = previousTurnAt <= order.timeoutStartedAt || kid?.io.commandPipe.wasReadShort
+      if (own.mayMissOrderTimeout && isUnread) continue
       this.faults.push(`kid ${number} lives and has not answered order ${order.seq}`)
     }
   }
@@ -359,12 +361,12 @@ export class Checks {
       now - Math.min(orderedAt, pingedAt) >= settings.acceptTimeout &&
       now - (state.overload.unattendedSince ?? now) >= settings.acceptTimeout / 2
     const isJustified = {
-      // The kid has had no full event loop turn since the order was written, or it read half of the
-      // order and then blocked.
+      // The kid has had no full event loop turn since the order was written, or it blocked after a
+      // read that left all or part of the order in the pipe.
       'accept timeout':
         isStoppedTooLong ||
         (!isStarved &&
-          (process.previousTurnAt <= orderedAt + oneTurnMs || kid.io.commandPipe.isMidLine) &&
+          (process.previousTurnAt <= orderedAt + oneTurnMs || kid.io.commandPipe.wasReadShort) &&
           now - orderedAt >= answerTimeoutMs(settings)),
       'ready timeout': !kid.isUp,
       // The connection may have ended without the kid being able to report it.
