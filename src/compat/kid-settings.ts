@@ -90,6 +90,7 @@ const legacyDefaults = {
   // Such a parent does not support the overload status lines.
   queueOrder: 'fifo',
   reportsWrites: false,
+  knowsFailure: false,
 } as const
 
 /** The settings that the first release (November 2026) encoded differently. */

@@ -37,6 +37,11 @@ export function acceptsListensStatus({ mustListen }: KidSettings): boolean {
   return mustListen !== undefined
 }
 
+/** The same for the status `failure`. */
+export function acceptsFailureStatus({ knowsFailure }: KidSettings): boolean {
+  return knowsFailure
+}
+
 /** If not, a signal to the kid's process group would also reach the parent and the other kids. */
 export function hasOwnProcessGroup({ sharesGroup }: KidSettings): boolean {
   return !sharesGroup

@@ -39,8 +39,11 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
     /** The listener that comes first in the next round. */
     nextListener: 0 as ListenerNumber,
     counters: newCounters(),
-    /** The next numbers for kids and orders, and the highest `lastIdle` of a kid. */
-    numbers: { nextKid: firstKid, nextSeq: 1, lastIdle: 0 },
+    /**
+     * The next numbers for kids and orders, the highest `idleSequence` of a kid, and how often a
+     * failing kid has yielded to the others.
+     */
+    numbers: { nextKid: firstKid, nextSeq: 1, lastIdle: 0, lastYield: 0 },
     /** When the next turn must run even without an event. Computed at the end of each turn. */
     nextTurnAt: never,
     /**
@@ -138,6 +141,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
     hasUnits: false,
     /** Whether a kid may be on its last job or on standby. Owned by last-job.ts. */
     hasJobsToSupervise: false,
+    /** Whether a kid may be in rotation after a failure. Owned by failing-kids.ts. */
+    mayHaveRotation: false,
     /** The generations of kids. Owned by rollout.ts. */
     generations: {
       /** The generation that new kids belong to, and the highest generation number so far. */
@@ -152,7 +157,7 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
     rollout: undefined as Rollout | undefined,
     /**
      * The time of the last request, and the number of responses that kids have counted. For
-     * canary.ts.
+     * canary.ts and failing-kids.ts.
      */
     traffic: { lastAt: Number.NEGATIVE_INFINITY, responses: 0 },
     /** The state of a stop or handover. Owned by stopping.ts. */

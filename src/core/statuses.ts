@@ -28,6 +28,7 @@ import { kidTimeouts } from './kids/timeouts.js'
 import { classifyAcceptError, meansEmptyBacklog } from './listeners/accept-errors.js'
 import { backOffListener, beginAcceptAttempt } from './listeners/backoff.js'
 import { onOverloadStatus } from './listeners/newest-first.js'
+import { beginUse, markRecentlyUsed, onFailure } from './orders/failing-kids.js'
 import { consumeStandingOrder, endOrder } from './orders/orders.js'
 import { unfreezeIfKidStarted } from './pool/freeze.js'
 import { retireKid } from './pool/retirement.js'
@@ -84,6 +85,9 @@ export function onStatus(step: Step, kid: Kid, status: Status): Violation {
     case 'sessions':
       kid.hasSessions = status.isInUse
       kid.lastSessionAt = status.isInUse ? step.now : Number.NEGATIVE_INFINITY
+      return undefined
+    case 'failure':
+      onFailure(state, kid)
       return undefined
     case 'label':
       return onLabel(kid, status)
@@ -332,6 +336,7 @@ function onOrderAnswered(
     beginAcceptAttempt(listener, code === undefined || classifyAcceptError(code) === 'nothing')
     kid.emptyAnswers[order.listener] = 0
     kid.hasAccepted = true
+    beginUse(state, kid)
     const leader = primaryOrSelf(state, kid)
     if (leader !== undefined) leader.hasAccepted = true
     if (misbehaviorBudget.backoffMs > 0 && kid.number >= misbehaviorBudget.firstNewKid)
@@ -363,7 +368,7 @@ function onOrderAnswered(
   kid.connectionsAtEmfile = code === 'EMFILE' ? countOpenConnections(kid) : undefined
   if (kid.stage === 'leaving') return
   kid.hasDeclinedStandingOrder = count === 0 && isFull(kid)
-  if (count > 0 && !staysOpen && !isFull(kid)) kid.idleSequence = ++state.numbers.lastIdle
+  if (count > 0 && !staysOpen && !isFull(kid)) markRecentlyUsed(state, kid)
 }
 
 function onAcceptFailed(step: Step, kid: Kid, order: Order, code: string): void {

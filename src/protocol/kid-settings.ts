@@ -27,6 +27,8 @@ export const commonJsEntryMark = 'preforkd.commonJsEntry'
 interface CrossReleaseSettings {
   /** Whether the parent understands the status `overload writes`. */
   readonly reportsWrites: boolean
+  /** Whether the parent understands the status `failure`. */
+  readonly knowsFailure: boolean
   /** Whether keepAliveTimeout was set, for kids that do not read `given`. */
   readonly keepAliveGiven: boolean
   /** Set if the parent gives its kids no session, so that they share its process group. */

@@ -50,6 +50,7 @@ export type Status =
   | { type: 'sessions'; isInUse: boolean }
   | { type: 'heap'; text: string }
   | { type: 'listens' }
+  | { type: 'failure' }
 
 /**
  * The `leaving` reason of an app that has closed its last server or disconnected from the
@@ -137,7 +138,7 @@ export function parseStatus(line: string): Status | string {
     if (text === undefined) return syntaxError(line, '"heap TEXT" in printable ASCII')
     return { type: 'heap', text }
   }
-  if (line === 'pong' || line === 'listens') return { type: line }
+  if (line === 'pong' || line === 'listens' || line === 'failure') return { type: line }
   if (line === 'shutdown graceful') return { type: 'shutdown', graceful: true }
   if (line === 'shutdown now') return { type: 'shutdown', graceful: false }
   return syntaxError(line, 'a valid protocol line')
@@ -201,6 +202,7 @@ function parseTextStatus(line: string, type: 'label' | 'client'): Status | strin
  * - `sessions`: whether clients have used the kid's sessions recently, so that it must not retire.
  * - `heap`: a piece of a message for `leakGuard`: see features/monitoring/memory/protocol.ts.
  * - `listens`: the app has an export, but calls `listen()` itself. It may precede `idle`.
+ * - `failure`: a request or a handler has failed: see core/orders/failing-kids.ts.
  */
 export function formatStatus(status: Status): string {
   switch (status.type) {
@@ -243,6 +245,7 @@ export function formatStatus(status: Status): string {
     case 'heap':
       return formatText('heap', status.text)
     case 'pong':
+    case 'failure':
       return `${status.type}\n`
     case 'shutdown':
       return `shutdown ${status.graceful ? 'graceful' : 'now'}\n`

@@ -200,6 +200,13 @@ export function newKid(
     wasSentFinish: false,
     /** When the kid last created a session, as long as `hasSessions` is true. */
     lastSessionAt: -never,
+    /** For how many more orders the kid is in rotation after a failure: see failing-kids.ts. */
+    rotationOrdersLeft: 0,
+    /** In rotation, the kid is the last choice until the counter `accepted` has this value. */
+    lastChoiceUntilAccepted: 0,
+    /** Whether the kid has failed since it last accepted, and its `idleSequence` before that. */
+    hasFailedUse: false,
+    idleSequenceBeforeUse: 0,
     /** Whether the kid can list its clients in a report. */
     reportsClients: false,
     /** Set while a report is in progress: the number of connections listed so far. */

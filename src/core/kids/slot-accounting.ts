@@ -1,5 +1,6 @@
 /** Tracks a kid's connections as they take slots, are parked, resume and end. */
 
+import { markRecentlyUsed } from '../orders/failing-kids.js'
 import { allowEmptyAnswer } from '../orders/orders.js'
 import { SHORT_CONNECTION_MS } from '../orders/standing-orders.js'
 import { recordTraffic } from '../rollout/canary-kids.js'
@@ -98,7 +99,7 @@ export function freeSlots(
   const { order } = kid
   // A slot is free now, so the answer timeout of a standing order starts.
   if (order?.timeoutStartedAt === Number.POSITIVE_INFINITY) startOrderTimeout(order, kid, now)
-  if (order === undefined && kid.stage === 'up') kid.idleSequence = ++state.numbers.lastIdle
+  if (order === undefined && kid.stage === 'up') markRecentlyUsed(state, kid)
   return undefined
 }
 

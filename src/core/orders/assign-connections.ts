@@ -8,6 +8,7 @@ import type { ListenerState } from '../listeners/listener-record.js'
 import { canaryOrderPriority } from '../rollout/traffic-share.js'
 import type { State } from '../state.js'
 import { poolSnapshot, type Step } from '../step.js'
+import { endRotationIfQuiet, isInRotation, isLastChoice } from './failing-kids.js'
 
 /** The waiting connections assigned to one kid. */
 export interface ConnectionAssignment {
@@ -28,6 +29,7 @@ type Tier = (typeof tiers)[keyof typeof tiers]
  * Each kid gets one connection first, and more only if more connections wait than kids are idle.
  * Kids are preferred in this order:
  * - a canary first or last, so that it gets its share;
+ * - then a failing kid last, if it has had its share (failing-kids.ts);
  * - then the least loaded kid (load-comparison.ts);
  * - then a kid suspected of accepting nothing, to settle that quickly;
  * - then a kid near its connection limit, whose successor is already running;
@@ -49,6 +51,7 @@ export function assignConnections(
   const { number, attempt } = listener
   const wantedKidCount = Math.min(maxKids, Math.max(waitingCount, minKids))
   if (wantedKidCount <= 0) return []
+  if (state.mayHaveRotation) endRotationIfQuiet(step)
   let candidates: Kid[] = []
   let bestTier: Tier = tiers.surplus
   for (const kid of state.kids.values()) {
@@ -94,6 +97,7 @@ function compareKidPriority(a: Kid, b: Kid, listener: ListenerState, state: Stat
   // This runs for each idle kid and each connection, so the rare criteria are skipped early.
   return (
     (state.rollout && canaryOrderPriority(state, a) - canaryOrderPriority(state, b)) ||
+    (state.mayHaveRotation && Number(isLastChoice(state, a)) - Number(isLastChoice(state, b))) ||
     compareLoad(a, b) ||
     (listener.hasSuspects &&
       Number(hasSuspiciousEmptyAnswers(b, listener)) -
@@ -119,12 +123,15 @@ function hasSuspiciousEmptyAnswers(kid: Kid, { number }: ListenerState): boolean
 
 /**
  * Gives the remaining connections to the least loaded kids, level by level, while slots are free.
+ * A failing kid would get most of them that way, so with one in rotation they are split equally.
  */
 function distributeRemainingConnections(
   shares: ConnectionAssignment[],
   remainingCount: number,
 ): void {
-  const loadAfterAssignment = ({ kid, count }: ConnectionAssignment) => kid.held + count
+  const ignoresLoad = shares.some(({ kid }) => isInRotation(kid))
+  const loadAfterAssignment = ({ kid, count }: ConnectionAssignment) =>
+    ignoresLoad ? count : kid.held + count
   const maxSlots = Math.max(...shares.map(({ kid }) => kid.slots))
   for (
     let currentLevel = Math.min(...shares.map(loadAfterAssignment));

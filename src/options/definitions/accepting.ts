@@ -56,7 +56,7 @@ export const acceptOptionDefinitions = {
     default: 'warm',
     autoDescription: 'warm, but new sticky sessions go to the kids in turn',
     description:
-      'Which of the least loaded kids gets the next connection: the most recently used (warm) or the least recently used (fair).',
+      'Which of the least loaded kids gets the next connection: the most recently used (warm) or the least recently used (fair). After a failure, a kid takes turns with the others, so a script that reconnects right after a 500 may reach another kid.',
     consumers: ['core'],
   },
   maxOrders: {

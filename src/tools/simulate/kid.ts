@@ -43,6 +43,7 @@ function toKidSettings(core: CoreSettings, overrides: Partial<KidSettings>): Kid
     maxParked: never,
     queueOrder: core.queueOrder,
     reportsWrites: true,
+    knowsFailure: true,
     overload: core.overload,
     maxOrders: unlessInfinite(core.maxOrders),
     serves: { kind: 'handler', path: '', protocol: sendsPressureNotices ? 'http' : 'tcp' },

@@ -36,6 +36,8 @@ export interface SimulationEnvironment {
    */
   onRequestStart(request: SimulatedRequest): void
   onRequestServed(request: SimulatedRequest): void
+  /** Whether the request that a kid starts now fails at once. */
+  shouldRequestFail(kid: SimulatedKid): boolean
   /** The minimum duration of an asynchronous wait that starts now, to simulate a slow backend. */
   backendDelayMs(): number
   /** Called when a connection is closed because of a timeout. */
@@ -61,6 +63,7 @@ const defaultEnvironment: SimulationEnvironment = {
   acceptError: () => undefined,
   onRequestStart: () => {},
   onRequestServed: () => {},
+  shouldRequestFail: () => false,
   backendDelayMs: () => 0,
   onConnectionCut: () => {},
   onConnectionEnded: () => {},

@@ -31,6 +31,7 @@ export interface ServiceHost {
   readonly environment: {
     onRequestStart(request: SimulatedRequest): void
     onRequestServed(request: SimulatedRequest): void
+    shouldRequestFail(kid: SimulatedKid): boolean
     /** The minimum duration of an asynchronous wait that starts now. */
     backendDelayMs(): number
   }
@@ -253,7 +254,9 @@ export class SimulatedConnection implements ServedConnection {
         this.#service.servedAfterRefusal++
       this.#closeAfterResponse = this.#shouldCloseAfterResponse()
     }
-    if (handlerPhases.length === 0) {
+    const hasFailed = host.environment.shouldRequestFail(this.kid)
+    if (hasFailed) this.kid.loop.reportFailure()
+    if (hasFailed || handlerPhases.length === 0) {
       if (this.#service.settings.isSequential) this.kid.io.blockedMs += blockingCallMs
       this.#respond(request, work)
       return

@@ -31,6 +31,15 @@ export function randomKidSettings(seed: number): { maxParked?: number } {
   return random.chance(30) ? { maxParked: random.pick([1, 3, 10]) } : {}
 }
 
+/** Decides which requests fail: none, some in every kid, or all in some kids. */
+export function randomFailures(seed: number): (kid: { number: number }) => boolean {
+  const random = new Random(seed, 'failures')
+  if (random.chance(50)) return () => false
+  const percent = random.pick([0, 2, 50, 100])
+  const hasBrokenKids = percent === 0 || random.chance(50)
+  return ({ number }) => (hasBrokenKids && number % 3 === 1) || random.chance(percent)
+}
+
 /** Random core settings, covering all kinds of servers. */
 export function randomSettings(seed: number): CoreSettings {
   const random = new Random(seed, 'settings')

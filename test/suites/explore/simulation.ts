@@ -12,7 +12,7 @@ import { SimulatedServer } from '../../../src/tools/simulate/server.js'
 import { type CheckOptions, Checks, zeroFateCounts } from './checks.js'
 import { normalConditions, type Simulation, scheduleFault } from './faults.js'
 import { Jitter } from './jitter.js'
-import { type Plan, randomKidSettings, randomSettings } from './plan.js'
+import { type Plan, randomFailures, randomKidSettings, randomSettings } from './plan.js'
 import { Random } from './random.js'
 
 /**
@@ -74,6 +74,7 @@ export function runSimulation(plan: Plan, options: CheckOptions = {}): Simulatio
       if (fate === 'shed') checks.checkShed(client)
     },
     backendDelayMs: () => Math.max(0, conditions.heldUntil - server.now),
+    shouldRequestFail: randomFailures(plan.seed),
     onConnectionCut: checks.cut,
     kidSettings,
     timerDriftMs: () => jitter.slip(),

@@ -44,6 +44,8 @@ const ignoredFields = new Set([
   'startupMs',
   'establishedSize',
   'enlargesPool',
+  // It matters only after a failure, and these kids have none.
+  'idleSequenceBeforeUse',
   // A record's position already identifies it.
   'number',
 ])

@@ -50,6 +50,7 @@ export function isAllowedStatus(kid: Kid, status: Status): boolean {
     case 'queued':
     case 'adopted':
     case 'sessions':
+    case 'failure':
       return isUp
     case 'queues':
       return isUp && status.listener < kid.emptyAnswers.length

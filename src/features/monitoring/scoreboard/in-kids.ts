@@ -18,7 +18,7 @@ import { EntryWriter, resetRequestCounts } from './kid/entry-writer.js'
 import { OutcomeWriter } from './kid/outcome-writer.js'
 import { createRecorderForOlderParent, createRequestRecorder } from './kid/request-recorder.js'
 
-export function attach({ startupInfo, connections }: KidProcess): KidFeature | undefined {
+export function attach({ startupInfo, connections, loop }: KidProcess): KidFeature | undefined {
   // `cardFd` and `cardOffset` locate the entry. The names pass between releases.
   const { cardFd, cardOffset = 0, slowAfter, serves } = startupInfo.settings
   const fd = cardFd as number
@@ -35,10 +35,11 @@ export function attach({ startupInfo, connections }: KidProcess): KidFeature | u
   if (!recordsRequests(startupInfo.settings)) {
     const servesConnections = serves.kind === 'handler' || serves.kind === 'program'
     if (servesConnections && memory.byteLength >= entryFileSize)
-      observeConnectionOutcomes(createConnectionWriter(memory))
+      observeConnectionOutcomes(createConnectionWriter(memory, loop.reportFailure))
     return { onHandlerLoaded: startEventLoop }
   }
-  const outcomes = memory.byteLength < entryFileSize ? undefined : new OutcomeWriter(memory)
+  const outcomes =
+    memory.byteLength < entryFileSize ? undefined : new OutcomeWriter(memory, loop.reportFailure)
   if (outcomes !== undefined) connections.parking.countClose = outcomes.countClose.bind(outcomes)
   const isScgi = serves.kind === 'handler' && serves.protocol === 'scgi'
   let entry: EntryWriter | undefined

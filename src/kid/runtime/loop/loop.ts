@@ -3,6 +3,7 @@
  * sends statuses and starts work.
  */
 
+import { acceptsFailureStatus } from '../../../compat/older-parent.js'
 import { canRetryAccept } from '../../../core/listeners/accept-errors.js'
 import {
   type Command,
@@ -108,6 +109,9 @@ export class Loop {
   #wakeTimer: object | undefined
   /** Set while a title update is pending. */
   #titleTimer: object | undefined
+  /** The last order that brought a connection, and the last after which a failure was reported. */
+  #lastAcceptedSeq = 0
+  #lastFailedSeq = 0
 
   constructor(io: KidIo, startupInfo: KidStartupInfo, handlers: CommandHandlers) {
     this.io = io
@@ -190,6 +194,17 @@ export class Loop {
       return
     }
     this.#startReadyWork(work, connection)
+  }
+
+  /**
+   * Reports a failed request or connection, at most once per order, and so never in the warm-up.
+   * The line is not batched, because the parent needs it before it chooses the next kid.
+   */
+  readonly reportFailure = (): void => {
+    const { settings, statusFd } = this.#startupInfo
+    if (this.#lastFailedSeq === this.#lastAcceptedSeq || !acceptsFailureStatus(settings)) return
+    this.#lastFailedSeq = this.#lastAcceptedSeq
+    this.io.writeText(statusFd, formatStatus({ type: 'failure' }))
   }
 
   /**
@@ -434,6 +449,7 @@ export class Loop {
       if (error !== 'EAGAIN') code = error
       break
     }
+    if (acceptedFds.length > 0) this.#lastAcceptedSeq = order.seq
     if (isForQueue && acceptedFds.length > 0) this.overload.expectRequests(acceptedFds.length)
     this.dispatch({
       type: 'accepted',

@@ -46,6 +46,7 @@ export function buildKidSettings(
     given: options.given,
     hasClients: hasClients(options),
     reportsWrites: true,
+    knowsFailure: true,
     keepAliveGiven: options.keepAliveGiven,
     connectionTimeout: endsConnections ? options.connectionTimeout : undefined,
     killedAfter: endsConnections ? undefined : options.connectionTimeout,

@@ -8,7 +8,10 @@ import {
 } from '../connection-record.js'
 
 /** `memory` is the kid's scoreboard file. Returns the function that counts a connection. */
-export function createConnectionWriter(memory: ArrayBuffer): (outcome: ConnectionOutcome) => void {
+export function createConnectionWriter(
+  memory: ArrayBuffer,
+  onFailure: () => void,
+): (outcome: ConnectionOutcome) => void {
   const fields = new Float64Array(memory, connectionRecordOffset, connectionRecordBytes / 8)
   const { isUsed, history, lastEndedAt } = connectionFieldIndex
   fields[isUsed] = 1
@@ -18,5 +21,6 @@ export function createConnectionWriter(memory: ArrayBuffer): (outcome: Connectio
     if (outcome === 'abandoned') return
     fields[history] = (((fields[history] as number) << 1) | Number(outcome === 'failed')) >>> 0
     fields[lastEndedAt] = Date.now()
+    if (outcome === 'failed') onFailure()
   }
 }

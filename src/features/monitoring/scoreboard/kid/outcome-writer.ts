@@ -35,10 +35,12 @@ export class OutcomeWriter {
   readonly #numericFields: Float64Array
   readonly #recordBytes: Buffer
   readonly #openRequests: OpenRequest[] = []
+  readonly #onFailure: () => void
   #scanTimer: NodeJS.Timeout | undefined
 
   /** `memory` is the kid's scoreboard file. */
-  constructor(memory: ArrayBuffer) {
+  constructor(memory: ArrayBuffer, onFailure: () => void) {
+    this.#onFailure = onFailure
     this.#numericFields = new Float64Array(memory, outcomesOffset, outcomesSizeBytes / 8)
     this.#recordBytes = Buffer.from(memory, outcomesOffset, outcomesSizeBytes)
   }
@@ -81,7 +83,9 @@ export class OutcomeWriter {
     const history = this.#numericFields[outcomeFieldIndex.history] as number
     this.#numericFields[outcomeFieldIndex.history] =
       ((history << 1) | Number(outcome === 'failed')) >>> 0
-    if (outcome === 'failed') this.#writeExampleRequest(exampleRequestOffset.failed, request)
+    if (outcome !== 'failed') return
+    this.#writeExampleRequest(exampleRequestOffset.failed, request)
+    this.#onFailure()
   }
 
   /** Forgets all requests so far. */

@@ -36,6 +36,7 @@ function startKid(t: Test, protocol: string, fileSize = entryFileSize, slowAfter
   const feature = attach({
     startupInfo: { settings },
     connections: { parking },
+    loop: { reportFailure: () => {} },
   } as unknown as KidProcess)
   t.throws(() => fstatSync(cardFd), { code: 'EBADF' }, 'the app does not inherit the file')
   for (const monitor of process.listeners('uncaughtExceptionMonitor').slice(monitorCount)) {

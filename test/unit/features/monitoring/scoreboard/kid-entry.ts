@@ -17,7 +17,8 @@ import { clientClosedStatus } from '../../../../../src/kid/runtime/requests.js'
 export class KidEntry {
   readonly memory = new ArrayBuffer(entryFileSize)
   readonly writer = new EntryWriter(this.memory)
-  readonly outcomes = new OutcomeWriter(this.memory)
+  reportedFailures = 0
+  readonly outcomes = new OutcomeWriter(this.memory, () => this.reportedFailures++)
 
   /** Records a finished request. */
   respond(

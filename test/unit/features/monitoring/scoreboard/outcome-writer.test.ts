@@ -210,3 +210,8 @@ test('OutcomeWriter: a request is in one count at a time, and a stream counts on
   clock.advance(250)
   t.equal(clock.timerCount, 0, 'an idle kid is not woken')
 })
+
+test('OutcomeWriter: reports 500, 502 and 504 as failures, but not the 503 of a busy app', async (t) => {
+  const isReported = (status: number) => new KidEntry().respond(status).reportedFailures > 0
+  t.strictSame([200, 404, 499, 500, 501, 502, 503, 504].filter(isReported), [500, 502, 504])
+})
