@@ -30,7 +30,7 @@ export interface Plan {
   }
   readonly harm: { readonly rounds: number; readonly workloads: readonly WorkloadName[] }
   readonly latency: {
-    /** For the README's routes. The others get half as many. */
+    /** For `mainLatencyRoutes`. The others get half as many. */
     readonly rounds: number
     readonly seconds: number
     /** Not counted, because preforkd first adapts the number of the proxy's connections. */

@@ -49,7 +49,7 @@ export const latencyRoutes = {
   noWait: { title: 'No proxy, without the wait', nginxWorkers: 0, servers: mainServers, waitMs: 0 },
 } satisfies Record<string, Route>
 
-/** The README shows these. */
+/** These get the most rounds, and are repeated on a busy machine. */
 export const mainLatencyRoutes: readonly Route[] = [latencyRoutes.fourWorkers, latencyRoutes.direct]
 
 export const allLatencyRoutes: readonly Route[] = [

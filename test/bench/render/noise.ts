@@ -5,15 +5,14 @@ import { isQuiet, maxNoise, type Noise } from '../noise.js'
 import type { SectionResults } from '../results.js'
 import { formatNumber, formatPercent } from './samples.js'
 
-/** The cell in the README's column "Control". */
-export function formatVerdict(section: SectionResults | undefined): string {
-  if (section?.noise === undefined) return 'none'
-  return isQuiet(section.noise) ? 'passed' : '**unresolved**'
+/** Whether the control has found the machine too noisy. */
+export function isUnresolved(section: SectionResults | undefined): boolean {
+  return section?.noise !== undefined && !isQuiet(section.noise)
 }
 
 /** The paragraph, if any, that goes with every figure of a noisy run. */
 export function renderNoiseWarning(section: SectionResults | undefined): string[] {
-  if (section?.noise === undefined || isQuiet(section.noise)) return []
+  if (!isUnresolved(section)) return []
   return [wrapText('**Unresolved:** the machine was too noisy to rely on these figures.')]
 }
 

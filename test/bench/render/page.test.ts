@@ -83,11 +83,13 @@ const results: Results = {
         sample('4 nginx workers, by round', 'preforkd', { p90Ms, delayedShare: round / 10 }, round),
       ),
       sample('4 nginx workers, busy machine, by round', 'preforkd', { delayedShare: 0.3 }),
+      sample('4 nginx workers, busy machine', 'preforkd', { delayedShare: 0.25 }),
       sample('4 nginx workers', 'watt', { p50Ms: 1, p90Ms: 30, p99Ms: 1_234.5, failed: 3 }),
     ),
     deploys: section(
       sample('Release answers 500', 'preforkd', deploy(12, 1, 0)),
       sample('Release answers 500', 'pm2', deploy(1_800, 0, 0)),
+      sample('Release crashes at start', 'pm2', deploy(700, 0, 0)),
       sample('Good release', 'pm2', deploy(0, 0.5, 0.5)),
     ),
     ordinary: section(
@@ -214,12 +216,11 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ['herd-headline', 'CPU time', '0.30 ms with preforkd, 0.40 in the herd'],
   ['parent', 'the growth', '| 50 | - | 60 | - | | Ratio to 8 kids | - | - | 1.20 (1.20-1.20) |'],
   ['light-load', 'CPU time and latency', '| preforkd | 457 | 120 | 1.14 (1.14-1.14) | 0.50 |'],
-  ['headlines', 'goodput', 'without a proxy | 87% | - | - | 0% | - |'],
-  ['headlines', 'delayed requests', 'behind nginx | 4% | - | - | - | - |'],
-  ['headlines', 'the cost of a request', 'ordinary app | 900 | 600 | - | - | - |'],
-  ['headlines', 'lost requests', 'answers 500 | 12 | - | - | 1,800 | - |'],
-  ['headlines', 'throughput', 'Fastify throughput, keep-alive | 0.90 | - | 1.00 | - | 0.25 |'],
-  ['headlines', 'peak memory', 'Express workers | - | - | - | - | 410 |'],
+  ['headlines', 'goodput', 'nginx (higher is better) | 87%/- | - | - | 0%/84% | - |'],
+  ['headlines', 'delayed requests', 'machine (lower is better) | 4%/25% | - | - | - | - |'],
+  ['headlines', 'the cost of a request', 'app (lower is better) | 900 | 600 | - | - | - |'],
+  ['headlines', 'lost requests', 'startup (lower is better) | 12/- | - | - | 1,800/700 | - |'],
+  ['headlines', 'peak memory', 'workers (lower is better) | - | - | - | - | 410 |'],
 ]
 
 void test('bench rendering: each block shows the figures of its samples', async (t) => {
@@ -275,7 +276,10 @@ void test('bench rendering: failed requests have a column only if the servers di
     })
     return collapseSpaces(`${memory}${headlines}`)
   }
-  t.match(render(0), /Workers \| \|.* Failed requests: 0\. .* workers \| 2 \| 2 \| - \| 2 \| 2 \|/)
+  t.match(
+    render(0),
+    /Workers \| \|.* Failed requests: 0\. .* workers \(lower is better\) \| 2 \| 2 \| - \| 2 \| 2 \|/,
+  )
   t.match(render(9), /Workers \| Failed requests \|.* 9 \|.* 2 \(failed requests: 9\)/)
 })
 
@@ -290,16 +294,16 @@ void test('bench rendering: only a section from a separate run has its own date'
 })
 
 void test('bench rendering: the verdict of a control goes with every copy of its figures', async (t) => {
-  for (const [control, text, cell] of [
-    [{}, /^These figures were taken without a control/, 'none'],
-    [{ noise: maxNoise, isRepeat: true }, /^Control: .* second run/, 'passed'],
-    [{ noise: { ...maxNoise, steal: 0.2 } }, /Unresolved.* steal time 20.0%/, '**unresolved**'],
+  for (const [control, text, mark] of [
+    [{}, /^These figures were taken without a control/, ''],
+    [{ noise: maxNoise, isRepeat: true }, /^Control: .* second run/, ''],
+    [{ noise: { ...maxNoise, steal: 0.2 } }, /Unresolved.* steal time 20.0%/, ' **unresolved**'],
   ] as const) {
     const memory = { ...section(sample('express', 'watt', { peakMb: 410 })), ...control }
     const blocks = renderBlocks({ ...results, sections: { memory, herd: memory } })
     t.match(collapseSpaces(blocks.memory), text)
-    t.match(collapseSpaces(blocks.headlines), `| 410 | ${cell} |`)
-    t.equal(blocks['herd-headline']?.includes('Unresolved'), cell === '**unresolved**')
+    t.match(collapseSpaces(blocks.headlines), `better)${mark} | - | - | - | - | 410 |`)
+    t.equal(blocks['herd-headline']?.includes('Unresolved'), mark !== '')
   }
 })
 
@@ -393,15 +397,15 @@ void test('bench rendering: an interrupted run keeps the README row of a section
   const { deploys: _, ...sections } = results.sections
   t.match(
     collapseSpaces(renderBlocks({ ...results, sections }, readme).headlines),
-    'answers 500 | 12 |',
+    'startup (lower is better) | 12/- |',
   )
 })
 
 void test('bench rendering: the README has the headline rows in the order of a new run', async (t) => {
   // A partial run keeps the other rows by their position.
-  const titlesIn = (text = '') => text.match(/(?<=^\| )[A-Za-z].*?(?= +\|)/gm) ?? []
+  const titlesIn = (text = '') => text.match(/(?<=^\| )[A-Za-z].*?(?= +[|*])/gm) ?? []
   const readme = readFileSync(join(root, 'README.md'), 'utf8')
   const titles = titlesIn(readme.split('bench: headlines.')[1]?.split('<!-- end -->')[0])
-  t.equal(titles.length, 1 + 8)
+  t.equal(titles.length, 1 + 5)
   t.strictSame(titles, titlesIn(renderBlocks(results).headlines))
 })

@@ -5,29 +5,25 @@ import {
   mainServers,
   type Results,
   type SectionName,
-  type Server,
   sectionNames,
   serverNames,
 } from '../results.js'
 import {
-  baseline,
+  allLatencyRoutes,
   defaultPools,
-  delayedAfterMs,
   latencyPercentiles,
   latencyRoutes,
   ordinaryRates,
   overloadRoutes,
-  type Route,
   rateScenario,
   releases,
   spikeScenario,
 } from '../scenarios.js'
-import { type Traffic, traffics } from '../traffic.js'
 import { renderClassicHeadline, renderPerClientHeadline } from './classic.js'
-import { formatVerdict, renderControl, renderNoiseWarning } from './noise.js'
+import { isUnresolved, renderControl, renderNoiseWarning } from './noise.js'
 import { drawPlot } from './plot.js'
 import { renderHerdHeadline } from './pool-sizes.js'
-import { formatNumber, formatPercent, listServers, median, noFigure, Series } from './samples.js'
+import { formatNumber, formatPercent, listServers, noFigure, Series } from './samples.js'
 import { sectionRenderers } from './sections.js'
 
 /**
@@ -107,14 +103,14 @@ function renderWarnings({ plan, sections }: Results): string[] {
   return warnings.length === 0 ? [] : [wrapText(`**Warning:** ${warnings.join(' ')}`)]
 }
 
-const headlineHead = ['Benchmark', ...mainServers.map((server) => serverNames[server]), 'Control']
+const headlineHead = ['Benchmark', ...mainServers.map((server) => serverNames[server])]
 
 const headlineTablePattern = /(?<=bench: headlines\..*\n\n)(\|.*\n)+/
 
 function renderHeadlineTable(results: Results, readme: string): string {
   const oldRows = headlineTablePattern.exec(readme)?.[0].trimEnd().split('\n').slice(2) ?? []
   const rows = headlineRows(results).map((row, index) => {
-    const isMeasured = row.slice(1, -1).some((cell) => cell !== noFigure)
+    const isMeasured = row.slice(1).some((cell) => cell !== noFigure)
     const oldCells = oldRows[index]?.split('|').slice(1, -1)
     return isMeasured || oldCells === undefined ? row : oldCells.map((cell) => cell.trim())
   })
@@ -126,58 +122,58 @@ export function updateHeadlines(readme: string, results: Results): string {
   return readme.replace(headlineTablePattern, () => renderHeadlineTable(results, readme))
 }
 
+/** A row in which preforkd gains also has a scenario in which it gains little or nothing. */
 function headlineRows(results: Results): string[][] {
   const maxLoad = Math.max(...results.plan.overload.loads)
   const row = (
     title: string,
     section: SectionName,
-    scenario: string,
+    scenarios: readonly string[],
     format: (series: Series) => string,
-    ours: Server = 'preforkd',
   ) => [
-    title,
-    ...mainServers.map((server) =>
-      format(new Series(results, section, scenario, server === 'preforkd' ? ours : server)),
-    ),
-    formatVerdict(results.sections[section]),
+    isUnresolved(results.sections[section]) ? `${title} **unresolved**` : title,
+    ...mainServers.map((server) => {
+      const figures = scenarios.map((each) => format(new Series(results, section, each, server)))
+      return figures.every((figure) => figure === noFigure) ? noFigure : figures.join('/')
+    }),
   ]
-  const throughputRow = (title: string, traffic: Traffic, ours: Server) => {
-    const other = new Series(results, 'throughput', traffic.title, baseline)
-    const format = (series: Series) => formatNumber(median(series.ratiosTo(other, 'perSecond')), 2)
-    return row(title, 'throughput', traffic.title, format, ours)
-  }
-  const latencyRow = (where: string, route: Route) =>
-    row(`Requests delayed over ${delayedAfterMs} ms, ${where}`, 'latency', route.title, (series) =>
-      formatPercent(series.median('delayedShare')),
-    )
   return [
-    latencyRow('without a proxy', latencyRoutes.direct),
-    latencyRow('behind nginx', latencyRoutes.fourWorkers),
     row(
-      `Goodput at ${maxLoad} times the capacity, without a proxy`,
+      'Requests delayed by blocking ones behind nginx, on an idle/busy machine (lower is better)',
+      'latency',
+      allLatencyRoutes
+        .filter((route) => (route.quietRoute ?? route) === latencyRoutes.fourWorkers)
+        .map(({ title }) => title),
+      (series) => formatPercent(series.median('delayedShare')),
+    ),
+    row(
+      `Share of capacity served in time at ${maxLoad}x overload, without/with nginx (higher is better)`,
       'overload',
-      spikeScenario(overloadRoutes.direct, maxLoad),
+      [overloadRoutes.direct, overloadRoutes.nginx].map((route) => spikeScenario(route, maxLoad)),
       (series) => formatPercent(series.median('goodput')),
     ),
     row(
-      `Requests lost in ${results.plan.deploys.seconds} s to a release that answers 500`,
+      `Requests lost in ${results.plan.deploys.seconds} s to a release that fails requests/startup (lower is better)`,
       'deploys',
-      releases.errors.title,
+      [releases.errors.title, releases.crash.title],
       (series) => formatNumber(series.median('failed')),
     ),
-    throughputRow('TCP echo throughput, new connections', traffics.echo, 'handler'),
-    throughputRow('Fastify throughput, keep-alive', traffics.fastify, 'default'),
     row(
-      'CPU microseconds per request of an ordinary app',
+      'CPU microseconds per request of an ordinary app (lower is better)',
       'ordinary',
-      rateScenario(ordinaryRates.low),
+      [rateScenario(ordinaryRates.low)],
       (series) => formatNumber(series.median('cpuUs')),
     ),
-    row('Peak memory in MB, with 4 Express workers', 'memory', 'express', (series) => {
-      const failed = series.sum('failed')
-      const note = failed > 0 ? ` (failed requests: ${formatNumber(failed)})` : ''
-      return formatNumber(series.median('peakMb')) + note
-    }),
+    row(
+      'Peak memory in MB, with 4 Express workers (lower is better)',
+      'memory',
+      ['express'],
+      (series) => {
+        const failed = series.sum('failed')
+        const note = failed > 0 ? ` (failed requests: ${formatNumber(failed)})` : ''
+        return formatNumber(series.median('peakMb')) + note
+      },
+    ),
   ]
 }
 

@@ -12,7 +12,7 @@ const readme = readFileSync(join(root, 'README.md'), 'utf8')
 const options = { skip: skipIfMissing('curl', 'nc'), timeout: 300_000 }
 
 function commandsUnder(heading: string): string[] {
-  const section = readme.split(`\n## ${heading}\n`)[1]?.split('\n## ')[0] ?? ''
+  const section = readme.split(`# ${heading}\n`)[1]?.split('\n## ')[0] ?? ''
   return section.replaceAll(/^```.*?^```$/gms, '').match(/(?<=^ {4}).+/gm) ?? []
 }
 
@@ -36,7 +36,7 @@ t.test('README: the app serves, reloads and stops', options, async (t) => {
 
 t.test('README: the handler serves, from the command and from the library', options, async (t) => {
   const reader = await createReader(t)
-  const [startCommand = '', connect = ''] = commandsUnder('Serve TCP with a handler')
+  const [startCommand = '', connect = ''] = commandsUnder('preforkd').slice(-2)
   const [startProgram = ''] = commandsUnder('Embed it as a library')
   for (const start of [startCommand, startProgram]) {
     const server = reader.start(start)
@@ -51,7 +51,7 @@ t.test('README: the handler serves, from the command and from the library', opti
 
 t.test('README: the blocking handler answers a line', options, async (t) => {
   const reader = await createReader(t)
-  const [, , start = '', connect = ''] = commandsUnder('Serve TCP with a handler')
+  const [start = '', connect = ''] = commandsUnder('Serve TCP with a handler')
   const server = reader.start(start)
   await server.ready()
   t.equal(await reader.type(connect), 'hello world\n')
