@@ -92,6 +92,9 @@ t.test('examples: each has a README, and its header comment gives a valid comman
   ])
   for (const name of examples) {
     t.ok(existsSync(join(root, 'examples', name, 'README.md')), `${name} has a README`)
+    const readme = readFileSync(join(root, 'examples', name, 'README.md'), 'utf8')
+    t.match(readme, /^ {4}(\$ )?(npx|preforkd|node|docker|systemctl) /m, `${name} has its command`)
+    t.match(readFileSync(join(root, 'examples/README.md'), 'utf8'), `| [${name}](${name}) |`)
     for (const file of readdirSync(join(root, 'examples', name))) {
       if (!file.endsWith('.js')) continue
       const text = readFileSync(join(root, 'examples', name, file), 'utf8')

@@ -120,6 +120,7 @@ function createProjectFolder(t: Test, page: string): string {
   const handler = join(srvFolder, 'h.mjs')
   for (const name of ['handler.mjs', 'app.mjs', 'h.ts']) cpSync(handler, join(srvFolder, name))
   cpSync(join(root, 'examples/server/app.py'), join(srvFolder, 'app.py'))
+  cpSync(join(root, 'examples/server'), join(srvFolder, 'examples/server'), { recursive: true })
   writeFileSync(
     join(srvFolder, 'ecosystem.config.js'),
     "export default [{ script: 'server.js' }]\n",
