@@ -167,6 +167,7 @@ const collapseSpaces = (text = '') => text.replaceAll(/\s+/g, ' ')
 const expectations: readonly [block: string, title: string, text: string][] = [
   ['method', 'the date and the duration', 'on 2026-01-02 and took 18 min'],
   ['method', 'the machine, in ASCII', '2 CPU cores (Chip 9). It used Node.js 22.1.0.'],
+  ['method', 'the bounds for noise', 'other programs 5%, steal time 5%, late timers 2%.'],
   ['overload', 'the capacity', 'The capacity is 46.5 requests/s'],
   ['overload', 'a server that copes', '| preforkd | - | - | - | 87%, 123 ms | 0.4 s |'],
   ['overload', 'a server that collapses', '| pm2 | - | - | - | 0% | over 2 s |'],

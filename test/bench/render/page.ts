@@ -20,7 +20,7 @@ import {
   spikeScenario,
 } from '../scenarios.js'
 import { renderClassicHeadline, renderPerClientHeadline } from './classic.js'
-import { isUnresolved, renderControl, renderNoiseWarning } from './noise.js'
+import { isUnresolved, renderControl, renderNoiseBounds, renderNoiseWarning } from './noise.js'
 import { drawPlot } from './plot.js'
 import { renderHerdHeadline } from './pool-sizes.js'
 import { formatNumber, formatPercent, listServers, noFigure, Series } from './samples.js'
@@ -86,7 +86,7 @@ function renderMethod(results: Results): string {
     ${programs.join(', ')}. Clients connect over loopback, and share those cores with the servers.
     Where there are several rounds, the servers take turns in changing order, and a figure is the
     median, with the quartiles in parentheses. A ratio is computed within each round.`
-  return [wrapText(text), ...renderWarnings(results)].join('\n')
+  return [wrapText(text), renderNoiseBounds(), ...renderWarnings(results)].join('\n')
 }
 
 /** Says what makes the figures of a run unreliable or incomplete. */
