@@ -13,6 +13,7 @@ import fc from 'fast-check'
 import { packageFolder } from '../../../src/common/package.js'
 import { parseEnvText } from '../../../src/parent/kids/spawn/env-syntax.js'
 import { installManifest } from '../programs/folder.js'
+import { createMonitoringScenarios } from './monitoring.js'
 
 const readProjectFile = (path: string): string => readFileSync(join(packageFolder(), path), 'utf8')
 const folder = installManifest(
@@ -171,6 +172,7 @@ const scenarios: Record<string, () => unknown> = {
   jest: () => runJest(recipe),
   'jest, fake timers': () => runJest(withFakeTimers('jest.useFakeTimers()')),
   'cls-hooked and Sentry': checkContextLibraries,
+  ...createMonitoringScenarios(folder, readCodeBlock('docs/monitoring.md', 'file: telemetry.mjs')),
   c8: checkCoverage,
   esbuild: () => checkBundler('esbuild'),
   webpack: () => checkBundler('webpack'),
@@ -185,7 +187,7 @@ const words = process.argv.slice(2)
 for (const [name, run] of Object.entries(scenarios)) {
   if (words.length > 0 && !words.some((word) => name.includes(word))) continue
   try {
-    run()
+    await run()
     console.log(`ok    ${name}`)
   } catch (error) {
     process.exitCode = 1
