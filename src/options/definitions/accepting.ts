@@ -140,8 +140,9 @@ export const acceptOptionDefinitions = {
     // For comparison: pm2 uses 3 s, and puma 60 s.
     default: '10s',
     appDefaultDescription: 'no limit',
-    autoDescription: '10s, but no limit for an app',
-    description: 'A kid that does not start within this time is killed.',
+    autoDescription: '10s, but usually no limit for an app',
+    description:
+      'A kid that does not start within this time is killed. By default, an app that is exported and also calls listen() gets 60s in a reload or an upgrade.',
     consumers: ['core', 'kid'],
   },
   connectionTimeout: {

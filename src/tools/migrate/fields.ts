@@ -117,7 +117,9 @@ const translatorsByField: ReadonlyMap<string, FieldTranslator> = new Map(
     watch: translateAsNote(
       'files are not watched: for development, start it with preforkd --watch',
     ),
-    listen_timeout: translateAsNote('a kid may take as long as it needs to start'),
+    listen_timeout: translateAsNote(
+      'only the reload of an exported app is limited, to 60 s; see readyTimeout',
+    ),
     disable_logs: translateAsNote("the log is on: use logLevel 'silent'"),
     namespace: translateAsNote('commands take the name of one server, or apply to the whole file'),
     max_restarts: restartNote,

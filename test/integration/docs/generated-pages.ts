@@ -114,8 +114,8 @@ request. The [glossary](glossary.md) explains the other terms. A note such as
 A default of \`auto\` means that preforkd chooses the value, as the table
 describes. Setting an option to \`auto\` is the same as not setting it, except for
 options that take a name, a path or other text, where it is just that text. Any
-other value applies as you wrote it. For example, an app has no \`readyTimeout\`
-by default, but \`readyTimeout: '10s'\` limits an app too.
+other value applies as you wrote it. For example, \`readyTimeout: '10s'\` limits
+an app too.
 
 An app that calls \`listen()\` sets up its own HTTP timeouts and TLS. So
 \`firstByteTimeout\` is off for such an app, and [some
