@@ -22,7 +22,7 @@ const suites = {
   distant: { file: 'test/suites/distant/main.ts', about: 'reloads under clients that are 50 ms away' },
   heaps: { file: 'test/suites/heaps/main.ts', about: 'the leak guard beside plain Node.js, on healthy heaps and leaks' },
   programs: { file: 'test/suites/programs/main.ts', about: 'real apps under load' },
-  recipes: { file: 'test/suites/recipes/main.ts', about: 'the library with node:test, Vitest, Jest, pino-http and dotenv' },
+  recipes: { file: 'test/suites/recipes/main.ts', about: 'the manual and the library with real test runners, loggers and tracers' },
   cures: { file: 'test/unit/tools/herd/cures.ts', about: 'herd test on real servers, before and after each cure' },
   ladder: { file: 'test/bench/ladder.ts', about: 'the instructions that each layer of a kid costs' },
   sanitize: { file: 'test/support/runner/sanitize.mjs', about: 'the native code with sanitizers', isSelfContained: true },

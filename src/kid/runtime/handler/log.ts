@@ -9,7 +9,7 @@ import { acceptForeignPinoSymbols } from '../../../common/pino-symbols.js'
 let log: Logger | undefined
 let destination: DestinationStream | undefined
 
-/** For a stderr that may have no reader, where pino would retry a write for ever. */
+/** For a stderr that may have no reader, where pino would retry a write forever. */
 export function logWithoutBlocking(): void {
   // A Console ignores EPIPE. The app may have patched the global one.
   const { Console } = console
