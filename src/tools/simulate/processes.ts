@@ -85,7 +85,8 @@ export class KidProcess extends SimulatedProcess {
 
   /** The total milliseconds that the kid was runnable but had no CPU. */
   cpuWaitMs(now: number): number {
-    return this.runQueueMs + (this.state === 'waits' ? now - this.queuedAt : 0)
+    const isWaiting = this.state === 'waits' && !this.isStopped
+    return this.runQueueMs + (isWaiting ? now - this.queuedAt : 0)
   }
 
   /** What a real parent reads from /proc and the scoreboard. */
