@@ -149,26 +149,35 @@ const program = {
   appsCallListen: true,
   isBacklogLengthKnown: [true, true],
 }
-const listening = 'begin; turn: watch, watch 1, spawn 1; 1 listens 1; 1 opens: up 1'
+const listening = `
+  startWithoutKids; turn: watch listener0, watch listener1, spawn kid1;
+  kid1 startsServing listener1; kid1 listensAndSendsIdle: up kid1`
 
 testScripts({
   'app listeners: a probe closes no inherited listener, also after its kid is up': [
     program,
     `
-      begin; turn: watch, watch 1, spawn 1; 1 listens 1; 1 closes 1; 1 opens: up 1; pass 2000;
-      1 listens 1; 1 closes 1; pass 2000`,
+      startWithoutKids; turn: watch listener0, watch listener1, spawn kid1;
+      kid1 startsServing listener1; kid1 stopsServing listener1; kid1 listensAndSendsIdle: up kid1;
+      advance 2000ms; kid1 startsServing listener1; kid1 stopsServing listener1; advance 2000ms`,
   ],
   'app listeners: a draining app cannot shut one down': [
     program,
-    `${listening}; 1 says leaving tired: leaving 1 tired; 1 frees`,
+    `
+      ${listening}; kid1 sends leaving reason="tired": leaving kid1 reason="tired";
+      kid1 stopsServing listener0 atOnce`,
   ],
   'app listeners: stay open while a stop serves the backlog': [
     program,
-    `${listening}; arrive: unwatch; stop: unwatch 1; 1 frees`,
+    `
+      ${listening}; connect 1 client: unwatch listener0; gracefulStop: unwatch listener1;
+      kid1 stopsServing listener0 atOnce`,
   ],
   'app listeners: those from the listen option are never shut down': [
     { startKids: 1, maxKids: 1 },
-    '1 forks: spawn 2; 1 listens; 1 frees',
+    `
+      kid1 forksWorker: spawn kid2; kid1 startsServing listener0;
+      kid1 stopsServing listener0 atOnce`,
   ],
 })
 
@@ -200,11 +209,14 @@ test('hasAvailableKid: is true if a kid on that listener is idle or may exceed i
 testScripts({
   'app listeners: one that another kid serves stays open, even if an app asks to free its port': [
     { ...program, startKids: 2, maxKids: 2 },
-    `${listening}; turn: spawn 2; 2 opens: up 2; 1 frees; 2 frees: unwatch, shutListener, unserved`,
+    `
+      ${listening}; turn: spawn kid2; kid2 listensAndSendsIdle: up kid2;
+      kid1 stopsServing listener0 atOnce;
+      kid2 stopsServing listener0 atOnce: unwatch listener0, shut listener0, unserved listener0`,
   ],
   'app listeners: stay open while there is no kid at all': [
     { ...program, minKids: 0 },
-    `${listening}; 1 dies: gone 1; pass 60000`,
+    `${listening}; kid1 dies: gone kid1; advance 60000ms`,
   ],
 })
 

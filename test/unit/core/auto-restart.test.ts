@@ -13,54 +13,66 @@ testScripts({
   'autoRestart off: the pool shrinks with each exit, and the last one is reported once': [
     pool(2),
     `
-      1 dies: gone 1; turn; pass 60000; kids: idle; 2 succeeded; 2 dies with 0: gone 2;
-      turn: finished 1; turn`,
+      kid1 dies: gone kid1; turn; advance 60000ms; kidStates: idle; kid2 succeeds;
+      kid2 dies exitCode=0: gone kid2; turn: allKidsFinished failureCount=1; turn`,
   ],
   'autoRestart off: a kid is not replaced between closing its pipes and its exit': [
     pool(1),
-    '1 hangup; turn; 1 succeeded; 1 dies with 0: gone 1; turn: finished 0',
+    `
+      kid1 hangsUp; turn; kid1 succeeds; kid1 dies exitCode=0: gone kid1;
+      turn: allKidsFinished failureCount=0`,
   ],
   'autoRestart off: a kid that an operator recycles is replaced': [
     pool(1),
     `
-      1 recycle; turn: spawn 2; 2 says idle 1: up 2, leaving 1 asked, leave 1; 1 dies: gone 1;
-      turn; kids: idle`,
+      kid1 recycleRequested; turn: spawn kid2;
+      kid2 sends idle slots=1: up kid2, leaving kid1 reason="asked", send leave to kid1;
+      kid1 dies: gone kid1; turn; kidStates: idle`,
   ],
   'autoRestart off: a kid that exits by itself at maxConnections is replaced': [
     { ...pool(1), maxConnections: 1 },
-    '1 takes; 1 finishes: done 1 1; 1 hangup; 1 dies with 0: gone 1; turn: watch, spawn 2',
+    `
+      kid1 acceptsNewClient; kid1 finishesConnection: done kid1 count=1; kid1 hangsUp;
+      kid1 dies exitCode=0: gone kid1; turn: watch listener0, spawn kid2`,
   ],
   'autoRestart off: a kid that exits by itself before maxConnections is not replaced': [
     { ...pool(1), maxConnections: 100 },
-    '1 serves; 1 finishes: done 1 1; 1 dies with 0: gone 1; turn: finished 0',
+    `
+      kid1 acceptsNewClient; turn: watch listener0; kid1 finishesConnection: done kid1 count=1;
+      kid1 dies exitCode=0: gone kid1; turn: allKidsFinished failureCount=0`,
   ],
   'autoRestart off: restartDelay announces no restart': [
     { ...pool(1), restartDelay: 1_000 },
-    '1 dies: gone 1; turn: finished 1',
+    'kid1 dies: gone kid1; turn: allKidsFinished failureCount=1',
   ],
   'autoRestart off: a new kid that exits after it was up is not replaced by its reload': [
     { ...pool(2), reloadStep: 2 },
     `
-      reload; turn: spawn 3; turn: spawn 4; 3 says idle 1: up 3, leaving 1 reload, leave 1;
-      3 dies: gone 3; turn`,
+      reload; turn: spawn kid3; turn: spawn kid4;
+      kid3 sends idle slots=1: up kid3, leaving kid1 reason="reload", send leave to kid1;
+      kid3 dies: gone kid3; turn`,
   ],
   'autoRestart off: a reload fills the pool again': [
     { ...pool(2), reloadStep: 2 },
-    '1 dies: gone 1; turn; reload; turn: spawn 3; turn: spawn 4',
+    'kid1 dies: gone kid1; turn; reload; turn: spawn kid3; turn: spawn kid4',
   ],
   'autoRestart off: a failed reload leaves the old kid serving': [
     pool(1),
-    'reload; turn: spawn 2; 2 dies: gone 2, reloadFailed 2; turn; pass 5000; kids: idle',
+    `
+      reload; turn: spawn kid2; kid2 dies: gone kid2, reloadFailed kid2; turn; advance 5000ms;
+      kidStates: idle`,
   ],
   'autoRestart off: a job that exits with 0 while loading counts as started and finished': [
     job(1),
-    'begin; turn: watch, spawn 1; 1 succeeded: up 1; 1 dies with 0: gone 1; turn: finished 0',
+    `
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 succeeds: up kid1;
+      kid1 dies exitCode=0: gone kid1; turn: allKidsFinished failureCount=0`,
   ],
   'autoRestart off: a server that exits with 0 before it listens has failed, and is tried once': [
     { ...pool(1), startsFirstKidAlone: true },
     `
-      begin; turn: watch, spawn 1; 1 succeeded; 1 dies with 0: gone 1;
-      turn: unwatch, closeListener, stopped`,
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 succeeds;
+      kid1 dies exitCode=0: gone kid1; turn: unwatch listener0, close listener0, serverStopped`,
   ],
 })
 
@@ -80,11 +92,13 @@ t.test('autoRestart off: a job runs exactly once for each kid index', async (t) 
 testScripts({
   'autoRestart off: a kid that an operator kills is replaced, even before it has exited': [
     pool(1),
-    '1 kill: kill 1 for asked; turn: spawn 2',
+    'kid1 killRequested: kill kid1 reason="asked"; turn: spawn kid2',
   ],
   'autoRestart off: a job that exits with 0 after readyTimeout does not count as started': [
     { ...job(1), drainsOnReadyTimeout: true },
-    'begin; turn: watch, spawn 1; pass 10000: leave 1, tooSlow 1; 1 succeeded',
+    `
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      advance 10000ms: send leave to kid1, exceededReadyTimeout kid1; kid1 succeeds`,
   ],
 })
 
@@ -97,10 +111,14 @@ t.test('autoRestart off: a kid whose app has closed its server is not replaced',
 testScripts({
   'autoRestart off: a kid that fails to start in a reload does not shrink the pool': [
     pool(1),
-    'reload; turn: spawn 2; 2 dies: gone 2, reloadFailed 2; 1 recycle; turn: spawn 3',
+    `
+      reload; turn: spawn kid2; kid2 dies: gone kid2, reloadFailed kid2; kid1 recycleRequested;
+      turn: spawn kid3`,
   ],
   'autoRestart off: a kid that fails to start outside a reload shrinks the pool': [
     pool(1),
-    '1 kill: kill 1 for asked; turn: spawn 2; 1 dies: gone 1; 2 dies: gone 2; turn: finished 1',
+    `
+      kid1 killRequested: kill kid1 reason="asked"; turn: spawn kid2; kid1 dies: gone kid1;
+      kid2 dies: gone kid2; turn: allKidsFinished failureCount=1`,
   ],
 })

@@ -294,7 +294,9 @@ for (const [who, changes, capabilities] of [
 testScripts({
   'ping: a kid with an open order is pinged as often as one with connections': [
     { startKids: 1, maxKids: 1, acceptTimeout: 5_000 },
-    'up pings; come: unwatch, order 1 x 1; pass 1001; tick: ping 1',
+    `
+      kidsSupport pings; connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
+      advance 1001ms; tick: send ping to kid1`,
   ],
 })
 

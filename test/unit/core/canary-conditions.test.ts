@@ -10,70 +10,86 @@ import { testScripts } from './scripts.js'
 const single = { startKids: 1, maxKids: 1 }
 const inPlace = { ...single, reloadStep: 0 }
 /** Kid 2 is a canary that runs for a minute. */
-const longCanary = 'check 60000: canaryBegan; turn: spawn 2; 2 says idle 1: up 2, canaryUp 2'
+const longCanary = `
+  reloadWithCanary 60000ms: canaryBegan; turn: spawn kid2;
+  kid2 sends idle slots=1: up kid2, canaryUp kid2`
 
 testScripts({
   'reload check: runs only if there was traffic in the last 2 s': [
     single,
-    'traffic; pass 1999; check: canaryBegan; abort: canaryAborted asked; pass 1; check',
+    `
+      traffic responses=100; advance 1999ms; reloadWithCheck: canaryBegan;
+      abortCanary: canaryAborted reason="asked"; advance 1ms; reloadWithCheck`,
   ],
-  'reload check: does not run before the first kid is up': [single, 'begin; check 60000'],
+  'reload check: does not run before the first kid is up': [
+    single,
+    'startWithoutKids; reloadWithCanary 60000ms',
+  ],
   'reload check: does not run in a parked server': [
     single,
-    'park: leave 1, unwatch, parked; check 60000',
+    'parkServer: send leave to kid1, unwatch listener0, serverParked; reloadWithCanary 60000ms',
   ],
   'reload check: does not run without an old kid to compare with': [
     single,
-    'traffic; 1 dies: gone 1; check',
+    'traffic responses=100; kid1 dies: gone kid1; reloadWithCheck',
   ],
   'reload check: does not run next to an unfinished reload': [
     { startKids: 2, maxKids: 2 },
     `
-      reload; check 60000; turn: spawn 3; 3 says idle 1: up 3, leaving 1 reload, leave 1;
-      check 60000`,
+      reload; reloadWithCanary 60000ms; turn: spawn kid3;
+      kid3 sends idle slots=1: up kid3, leaving kid1 reason="reload", send leave to kid1;
+      reloadWithCanary 60000ms`,
   ],
   'reload check with reloadStep 0: an abort before the first new kid lets the reload continue': [
     inPlace,
     `
-      traffic; check: canaryBegan; abort; check (the reload is still starting);
-      turn: leaving 1 reload, leave 1; 1 dies: gone 1; turn: spawn 2; 2 says idle 1: up 2, reloaded`,
+      traffic responses=100; reloadWithCheck: canaryBegan; abortCanary;
+      reloadWithCheck (the reload is still starting);
+      turn: leaving kid1 reason="reload", send leave to kid1; kid1 dies: gone kid1;
+      turn: spawn kid2; kid2 sends idle slots=1: up kid2, reloaded`,
   ],
   'reload check: with fewer than 10 earlier requests, the release is accepted at once': [
     single,
     `
-      traffic 9; check: canaryBegan; turn: spawn 2; 2 says idle 1: up 2, canaryUp 2;
-      turn: canaryAccepted, leaving 1 reload, leave 1, reloaded`,
+      traffic responses=9; reloadWithCheck: canaryBegan; turn: spawn kid2;
+      kid2 sends idle slots=1: up kid2, canaryUp kid2;
+      turn: canaryAccepted, leaving kid1 reason="reload", send leave to kid1, reloaded`,
   ],
   'reload check: with 10 earlier requests, it waits until there has been no traffic for 2 s': [
     single,
     `
-      traffic 10; check: canaryBegan; turn: spawn 2; 2 says idle 1: up 2, canaryUp 2; pass 1999;
-      pass 1: canaryAccepted, leaving 1 reload, leave 1, reloaded`,
+      traffic responses=10; reloadWithCheck: canaryBegan; turn: spawn kid2;
+      kid2 sends idle slots=1: up kid2, canaryUp kid2; advance 1999ms;
+      advance 1ms: canaryAccepted, leaving kid1 reason="reload", send leave to kid1, reloaded`,
   ],
   'canary: a recycled canary kid drains when its successor is up': [
     single,
     `
-      ${longCanary}; 2 recycle; turn: spawn 3; 3 says idle 1: up 3, leaving 2 asked, leave 2;
-      3 recycle; turn: spawn 4; 4 says idle 1: up 4, leaving 3 asked, leave 3`,
+      ${longCanary}; kid2 recycleRequested; turn: spawn kid3;
+      kid3 sends idle slots=1: up kid3, leaving kid2 reason="asked", send leave to kid2;
+      kid3 recycleRequested; turn: spawn kid4;
+      kid4 sends idle slots=1: up kid4, leaving kid3 reason="asked", send leave to kid3`,
   ],
   'canary: a kid that drains by itself is replaced at once, but after SIGTERM only when it exits': [
     single,
     `
-      ${longCanary}; 2 says leaving tired: leaving 2 tired; turn: spawn 3; 2 dies: gone 2;
-      3 says idle 1: up 3; 3 says leaving SIGTERM: leaving 3 SIGTERM; turn; 3 dies: gone 3;
-      turn: spawn 4`,
+      ${longCanary}; kid2 sends leaving reason="tired": leaving kid2 reason="tired";
+      turn: spawn kid3; kid2 dies: gone kid2; kid3 sends idle slots=1: up kid3;
+      kid3 sends leaving reason="SIGTERM": leaving kid3 reason="SIGTERM"; turn;
+      kid3 dies: gone kid3; turn: spawn kid4`,
   ],
   'canary: if both releases crash, the canary kid restarts after 1 s': [
     single,
     `
-      ${longCanary}; 1 dies: gone 1; turn: spawn 3; 2 dies: gone 2; turn: spawn 4; 4 dies: gone 4;
-      pass 999; pass 2: spawn 5`,
+      ${longCanary}; kid1 dies: gone kid1; turn: spawn kid3; kid2 dies: gone kid2; turn: spawn kid4;
+      kid4 dies: gone kid4; advance 999ms; advance 2ms: spawn kid5`,
   ],
   'canary: is rejected for its crashes even if an old kid has failed to start': [
     single,
     `
-      ${longCanary}; 1 recycle; turn: spawn 3; 3 dies: gone 3; 2 dies: gone 2; turn: spawn 4;
-      4 dies: gone 4; turn: canaryFailed 4, spawn 5`,
+      ${longCanary}; kid1 recycleRequested; turn: spawn kid3; kid3 dies: gone kid3;
+      kid2 dies: gone kid2; turn: spawn kid4; kid4 dies: gone kid4;
+      turn: canaryFailed kid4, spawn kid5`,
   ],
 })
 

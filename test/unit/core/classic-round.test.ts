@@ -46,51 +46,64 @@ testScripts({
   'maxOrders 1, lateAfter never: only one order is open, however many connections wait': [
     { startKids: 3, ...classicRoundSettings },
     `
-      come 3: unwatch, order 3 x 1; come 3; 3 accepts 1; turn: order 2 x 1; 2 accepts 1;
-      turn: order 1 x 1`,
+      connect 3 clients + turn: unwatch listener0, order kid3 to accept 1; connect 3 clients + turn;
+      kid3 accepts 1; turn: order kid2 to accept 1; kid2 accepts 1; turn: order kid1 to accept 1`,
   ],
   'maxOrders 1, lateAfter never: an order is never late, so no other kid is ordered before acceptTimeout':
     [
       { startKids: 3, ...classicRoundSettings },
-      'come 2: unwatch, order 3 x 1; pass 999; kids: idle, idle, ordered',
+      `
+      connect 2 clients + turn: unwatch listener0, order kid3 to accept 1; advance 999ms;
+      kidStates: idle, idle, ordered`,
     ],
   'maxOrders 1, lateAfter never: no other kid is ordered until a killed kid with an open order is reaped':
     [
       { startKids: 3, ...classicRoundSettings },
       `
-      come 1: unwatch, order 3 x 1; pass 1000: kill 3 for accept timeout, spawn 4;
-      kids: idle, idle, killed, pending; pass 500 (it may have accepted);
-      3 dies: lost 0 and 1 of 3, gone 3; count unanswered: 1; turn: order 2 x 1`,
+      connect 1 client + turn: unwatch listener0, order kid3 to accept 1;
+      advance 1000ms: kill kid3 reason="accept timeout", spawn kid4;
+      kidStates: idle, idle, killed, pending; advance 500ms (it may have accepted);
+      kid3 dies: lost kid3 connections=0 unanswered=1, gone kid3; counters: unanswered=1;
+      turn: order kid2 to accept 1`,
     ],
   'maxOrders 1, lateAfter never: once a draining kid answers its order, another kid is ordered': [
     { startKids: 3, ...classicRoundSettings },
     `
-      come 1: unwatch, order 3 x 1; 3 says leaving tired: leaving 3 tired; 3 accepts 0;
-      turn: order 2 x 1, spawn 4`,
+      connect 1 client + turn: unwatch listener0, order kid3 to accept 1;
+      kid3 sends leaving reason="tired": leaving kid3 reason="tired"; kid3 accepts 0;
+      turn: order kid2 to accept 1, spawn kid4`,
   ],
   'maxOrders 1, lateAfter never: an empty answer moves the order to the next kid, each once per attempt':
     [
       { startKids: 3, ...classicRoundSettings },
       `
-      come 1: unwatch, order 3 x 1; kids: idle, idle, ordered; 3 accepts 0; turn: order 2 x 1;
-      kids: idle, ordered, idle; 2 accepts 0; turn: order 1 x 1; kids: ordered, idle, idle;
-      1 accepts 0; turn; kids: idle, idle, idle (then the listener backs off); pass 1: order 3 x 1`,
+      connect 1 client + turn: unwatch listener0, order kid3 to accept 1;
+      kidStates: idle, idle, ordered; kid3 accepts 0; turn: order kid2 to accept 1;
+      kidStates: idle, ordered, idle; kid2 accepts 0; turn: order kid1 to accept 1;
+      kidStates: ordered, idle, idle; kid1 accepts 0; turn;
+      kidStates: idle, idle, idle (then the listener backs off);
+      advance 1ms: order kid3 to accept 1`,
     ],
   'maxOrders 1, lateAfter never: with several slots, each order is for one connection and the least loaded kid':
     [
       { startKids: 3, ...classicRoundSettings, slots: 4 },
       `
-      come 4: unwatch, order 3 x 1; 3 accepts 1; turn: order 2 x 1; 2 accepts 1;
-      turn: order 1 x 1; 1 accepts 1; turn: order 1 x 1; 1 accepts 1; turn: watch`,
+      connect 4 clients + turn: unwatch listener0, order kid3 to accept 1; kid3 accepts 1;
+      turn: order kid2 to accept 1; kid2 accepts 1; turn: order kid1 to accept 1; kid1 accepts 1;
+      turn: order kid1 to accept 1; kid1 accepts 1; turn: watch listener0`,
     ],
   'maxOrders 1, lateAfter never: a pending kid gets the order when it comes up': [
     { startKids: 1, ...classicRoundSettings },
-    'begin; turn: watch, spawn 1; come 2: unwatch; 1 says idle 1: up 1; turn: order 1 x 1',
+    `
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      connect 2 clients + turn: unwatch listener0; kid1 sends idle slots=1: up kid1;
+      turn: order kid1 to accept 1`,
   ],
   'maxOrders 1, lateAfter never: each listener has its own open order': [
     { startKids: 3, ...classicRoundSettings, isBacklogLengthKnown: [true, true] },
     `
-      arrive 2: unwatch; arrive 2 at 1: unwatch 1; turn: order 3 x 1, order 2 x 1 of 1;
-      kids: idle, ordered, ordered`,
+      connect 2 clients: unwatch listener0; connect 2 clients to listener1: unwatch listener1;
+      turn: order kid3 to accept 1, order kid2 to accept 1 from listener1;
+      kidStates: idle, ordered, ordered`,
   ],
 })

@@ -10,91 +10,107 @@ const server = { startKids: 1, maxKids: 1, readyTimeout: Number.POSITIVE_INFINIT
 const worker = { ...server, hasClients: false }
 const delayed = { ...server, restartDelay: 1_000 }
 
-const restart = 'turn: spawn M; M says idle 1: up M'
-const crash = `N dies: gone N; ${restart}`
-const refork = '1 forks: spawn M; M opens: up M'
-const timeOut = 'N serves; pass 100: kill N for connection timeout, spawn M'
+const restart = 'turn: spawn kidN+1; kidN+1 sends idle slots=1: up kidN+1'
+const crash = `kidN dies: gone kidN; ${restart}`
+const refork = 'kid1 forksWorker: spawn kidN+1; kidN+1 listensAndSendsIdle: up kidN+1'
+const timeOut = `
+  kidN acceptsNewClient; turn: watch listener0;
+  advance 100ms: kill kidN reason="connection timeout", spawn kidN+1;
+  kidN dies: lost kidN connections=1 unanswered=0, gone kidN; kidN+1 sends idle slots=1: up kidN+1`
 
 testScripts({
   'crash loop: a kill for connectionTimeout does not count': [
     { ...server, connectionTimeout: 100, kidEnforcesConnectionTimeout: false },
     `
-      ${forKids(1, 4, `${timeOut}; N dies: lost 1 and 0 of N, gone N; M says idle 1: up M`)};
-      crashing: false`,
+      ${forKids(1, 4, timeOut)};
+      isInCrashLoop: false`,
   ],
   'crash loop: kids that were up together count once, even if they serve in between': [
     { startKids: 3 },
     `
-      pass 100; 3 dies: gone 3; turn: spawn 4; 2 serves; 2 dies: lost 1 and 0 of 2, gone 2;
-      turn: spawn 5; 1 serves; 1 dies: lost 1 and 0 of 1, gone 1; crashing: false`,
+      advance 100ms; kid3 dies: gone kid3; turn: spawn kid4; kid2 acceptsNewClient;
+      turn: watch listener0; kid2 dies: lost kid2 connections=1 unanswered=0, gone kid2;
+      turn: spawn kid5; kid1 acceptsNewClient; turn: watch listener0;
+      kid1 dies: lost kid1 connections=1 unanswered=0, gone kid1; isInCrashLoop: false`,
   ],
   'crash loop: the third crash of a worker is reported as a backoff': [
     worker,
-    `${forKids(1, 2, crash)}; 3 dies: gone 3, spawnBackoff 1000`,
+    `${forKids(1, 2, crash)}; kid3 dies: gone kid3, spawnBackoff 1000ms`,
   ],
   'crash loop: a worker that exits with 0 ends the series, and its crashes are no early exits': [
     worker,
     `
-      ${forKids(1, 2, crash)}; ${forKids(3, 3, `N dies with 0: gone N; ${restart}`)};
-      ${forKids(4, 5, crash)}; crashing: false`,
+      ${forKids(1, 2, crash)}; ${forKids(3, 3, `kidN dies exitCode=0: gone kidN; ${restart}`)};
+      ${forKids(4, 5, crash)}; isInCrashLoop: false`,
   ],
   'crash loop: the exit of a server with 0 does not make the next crash an early one': [
     server,
     `
-      ${forKids(1, 2, crash)}; pass 61000; ${forKids(3, 3, `N dies with 0: gone N; ${restart}`)};
-      4 dies: gone 4; crashing: false`,
+      ${forKids(1, 2, crash)}; advance 61000ms;
+      ${forKids(3, 3, `kidN dies exitCode=0: gone kidN; ${restart}`)}; kid4 dies: gone kid4;
+      isInCrashLoop: false`,
   ],
   'crash loop: cluster workers count, but their app decides when it forks again': [
     { ...forking, restartDelay: 5_000 },
     `
-      ${unitIsUp}; ${forKids(2, 3, `N dies: gone N; ${refork}`)};
-      ${forKids(4, 4, `N dies: gone N, crashLoop; ${refork}`)};
-      ${forKids(5, 7, `N dies: gone N; ${refork}`)};
-      pass 9999; crashing: true; pass 1; crashing: false`,
+      ${unitIsUp}; ${forKids(2, 3, `kidN dies: gone kidN; ${refork}`)};
+      ${forKids(4, 4, `kidN dies: gone kidN, crashLoop; ${refork}`)};
+      ${forKids(5, 7, `kidN dies: gone kidN; ${refork}`)}; advance 9999ms; isInCrashLoop: true;
+      advance 1ms; isInCrashLoop: false`,
   ],
   'crash loop: cluster workers that exit with 0 do not count': [
     forking,
-    `${unitIsUp}; ${forKids(2, 4, `N dies with 0: gone N; ${refork}`)}; crashing: false`,
+    `
+      ${unitIsUp}; ${forKids(2, 4, `kidN dies exitCode=0: gone kidN; ${refork}`)};
+      isInCrashLoop: false`,
   ],
   'crash loop: the workers of a unit that is still starting do not count': [
     forking,
     `
-      ${unitIsUp}; 1 recycle; turn: spawn 3; ${forKids(4, 6, '3 forks: spawn N; N dies: gone N')};
-      crashing: false`,
+      ${unitIsUp}; kid1 recycleRequested; turn: spawn kid3;
+      ${forKids(4, 6, 'kid3 forksWorker: spawn kidN; kidN dies: gone kidN')}; isInCrashLoop: false`,
   ],
   'restart backoff: a server that calls accept() itself may exit without a known connection': [
     { ...server, takesOrders: false },
-    forKids(1, 6, `N dies with 0: gone N; ${restart}`),
+    forKids(1, 6, `kidN dies exitCode=0: gone kidN; ${restart}`),
   ],
   'restart backoff: is not reported if it is over already': [
     server,
-    forKids(1, 6, `pass 1000; N dies with 0: gone N; ${restart}`),
+    forKids(1, 6, `advance 1000ms; kidN dies exitCode=0: gone kidN; ${restart}`),
   ],
   'restart backoff: the successor of a kid that has served does not wait until that is reaped': [
     server,
-    `${forKids(1, 4, `N dies with 0: gone N; ${restart}`)}; 5 serves; 5 hangup; turn: spawn 6`,
+    `
+      ${forKids(1, 4, `kidN dies exitCode=0: gone kidN; ${restart}`)}; kid5 acceptsNewClient;
+      turn: watch listener0; kid5 hangsUp; turn: spawn kid6`,
   ],
   'restartDelay: does not apply to a kid that fails while it drains': [
     delayed,
-    '1 recycle; turn: spawn 2; 2 says idle 1: up 2, leaving 1 asked, leave 1; 1 dies with 1: gone 1',
+    `
+      kid1 recycleRequested; turn: spawn kid2;
+      kid2 sends idle slots=1: up kid2, leaving kid1 reason="asked", send leave to kid1;
+      kid1 dies exitCode=1: gone kid1`,
   ],
   'restartDelay: does not apply to a kid that an operator kills': [
     delayed,
-    '1 kill: kill 1 for asked; turn: spawn 2',
+    'kid1 killRequested: kill kid1 reason="asked"; turn: spawn kid2',
   ],
   'restartDelay: applies to a kid that is killed for a fault': [
     delayed,
-    '1 broke: kill 1 for protocol; turn; 1 dies: gone 1, restartDelayed 1 1000; pass 1000: spawn 2',
+    `
+      kid1 violatesProtocol: kill kid1 reason="protocol"; turn;
+      kid1 dies: gone kid1, restartDelayed kid1 1000ms; advance 1000ms: spawn kid2`,
   ],
   'restartDelay: applies while the predecessor with the same index still drains': [
     delayed,
     `
-      1 recycle; turn: spawn 2; 2 says idle 1: up 2, leaving 1 asked, leave 1;
-      2 dies: gone 2, restartDelayed 2 1000; pass 999; pass 1: spawn 3`,
+      kid1 recycleRequested; turn: spawn kid2;
+      kid2 sends idle slots=1: up kid2, leaving kid1 reason="asked", send leave to kid1;
+      kid2 dies: gone kid2, restartDelayed kid2 1000ms; advance 999ms; advance 1ms: spawn kid3`,
   ],
   'restartDelay: a dying cluster worker does not delay the successor of its unit': [
     { ...forking, restartDelay: 1_000 },
-    `${unitIsUp}; 2 hangup; 1 recycle; turn: spawn 3`,
+    `${unitIsUp}; kid2 hangsUp; kid1 recycleRequested; turn: spawn kid3`,
   ],
 })
 

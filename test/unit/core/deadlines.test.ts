@@ -56,51 +56,69 @@ test('deadlines: a killed kid is no longer overdue', async (t) => {
 testScripts({
   'readyTimeout: a kid that is not up in time is killed': [
     { readyTimeout: 10000 },
-    'begin; turn: watch, spawn 1; pass 9999; pass 1: kill 1 for ready timeout',
+    `
+      startWithoutKids; turn: watch listener0, spawn kid1; advance 9999ms;
+      advance 1ms: kill kid1 reason="ready timeout"`,
   ],
   'acceptTimeout: an order is late after lateAfter, and its kid is killed only after acceptTimeout':
     [
       { startKids: 1, maxKids: 1 },
       `
-      come 1: unwatch, order 1 x 1; pass 4; kids: ordered; pass 1; kids: late; pass 994;
-      pass 1: kill 1 for accept timeout, spawn 2`,
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; advance 4ms;
+      kidStates: ordered; advance 1ms; kidStates: late; advance 994ms;
+      advance 1ms: kill kid1 reason="accept timeout", spawn kid2`,
     ],
   'acceptTimeout: a late kid that answers in time is not killed': [
     { startKids: 1, maxKids: 1 },
-    'come 1: unwatch, order 1 x 1; pass 999; 1 accepts 1; pass 5000: watch; kids: busy',
+    `
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; advance 999ms;
+      kid1 accepts 1; advance 5000ms: watch listener0; kidStates: busy`,
   ],
   'connectionTimeout: a one-slot kid is killed when its connection exceeds it': [
     { startKids: 1, maxKids: 1, connectionTimeout: 2000 },
     `
-      1 takes; 1 says label 1 GET /slow; pass 1999: watch;
-      pass 1: kill 1 for connection timeout, spawn 2`,
+      kid1 acceptsNewClient; kid1 sends label seq=1 text="GET /slow";
+      advance 1999ms: watch listener0;
+      advance 1ms: kill kid1 reason="connection timeout", spawn kid2`,
   ],
   'connectionTimeout: a kid with several slots gets one more second to close the connection itself':
     [
       { startKids: 1, maxKids: 1, connectionTimeout: 2000, slots: 2 },
-      '1 takes; pass 2999: watch; pass 1: kill 1 for connection timeout, spawn 2',
+      `
+      kid1 acceptsNewClient; advance 2999ms: watch listener0;
+      advance 1ms: kill kid1 reason="connection timeout", spawn kid2`,
     ],
   'connectionTimeout: a connection that finishes in time causes no later kill': [
     { startKids: 1, maxKids: 1, connectionTimeout: 2000 },
-    '1 takes; pass 1999: watch; 1 finishes: done 1 1; pass 60000',
+    `
+      kid1 acceptsNewClient; advance 1999ms: watch listener0;
+      kid1 finishesConnection: done kid1 count=1; advance 60000ms`,
   ],
   'connectionTimeout: applies to the oldest connection, not the newest': [
     { startKids: 1, maxKids: 1, connectionTimeout: 2000, slots: 2 },
-    '1 takes; pass 1000: watch; 1 takes; pass 2000: watch, kill 1 for connection timeout, spawn 2',
+    `
+      kid1 acceptsNewClient; advance 1000ms: watch listener0; kid1 acceptsNewClient;
+      advance 2000ms: watch listener0, kill kid1 reason="connection timeout", spawn kid2`,
   ],
   'stopTimeout: a draining kid is killed when it expires': [
     { startKids: 1, maxKids: 1, stopTimeout: 30000, readyTimeout: never },
     `
-      1 takes; 1 says leaving tired: leaving 1 tired; pass 29999: watch, spawn 2;
-      pass 1: kill 1 for stop timeout`,
+      kid1 acceptsNewClient; kid1 sends leaving reason="tired": leaving kid1 reason="tired";
+      advance 29999ms: watch listener0, spawn kid2; advance 1ms: kill kid1 reason="stop timeout"`,
   ],
   'closed status pipe: a kid that closed its pipe but keeps running is killed after acceptTimeout':
-    [{ startKids: 1 }, '1 hangup; 1 hangup; pass 999: spawn 2; pass 1: kill 1 for closed its pipe'],
+    [
+      { startKids: 1 },
+      `
+      kid1 hangsUp; kid1 hangsUp; advance 999ms: spawn kid2;
+      advance 1ms: kill kid1 reason="closed its pipe"`,
+    ],
   'lateAfter: orders that become late in the same turn double the extra orders only once': [
     { startKids: 4 },
     `
-      come 2: unwatch, order 4 x 1, order 3 x 1; pass 5: order 2 x 1, order 1 x 1;
-      kids: ordered, ordered, late, late`,
+      connect 2 clients + turn: unwatch listener0, order kid4 to accept 1, order kid3 to accept 1;
+      advance 5ms: order kid2 to accept 1, order kid1 to accept 1;
+      kidStates: ordered, ordered, late, late`,
   ],
 })
 
@@ -111,38 +129,50 @@ testScripts({
   'readyTimeout: an app that exceeds it is asked to exit, and is killed 5 s later': [
     program,
     `
-      begin; turn: watch, spawn 1; pass 9999; pass 1: leave 1, tooSlow 1; pass 4999;
-      pass 1: kill 1 for ready timeout`,
+      startWithoutKids; turn: watch listener0, spawn kid1; advance 9999ms;
+      advance 1ms: send leave to kid1, exceededReadyTimeout kid1; advance 4999ms;
+      advance 1ms: kill kid1 reason="ready timeout"`,
   ],
   'readyTimeout: an app that has closed its pipe is killed without being asked to exit': [
     program,
-    'begin; turn: watch, spawn 1; 1 hangup; pass 1000: kill 1 for closed its pipe',
+    `
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 hangsUp;
+      advance 1000ms: kill kid1 reason="closed its pipe"`,
   ],
   'leaveTimeout: a draining app is killed when it expires, without a second `leave`': [
     program,
-    'park: leave 1, unwatch, parked; turn; pass 30000: kill 1 for stop timeout',
+    `
+      parkServer: send leave to kid1, unwatch listener0, serverParked; turn;
+      advance 30000ms: kill kid1 reason="stop timeout"`,
   ],
-  'hurried start: a kid without readyTimeout gets 10 s from its spawn': [
+  'queued reload: a kid without readyTimeout gets 10 s from its spawn': [
     unlimited,
-    'begin; turn: watch, spawn 1; pass 4000; hurry; pass 5999; pass 1: leave 1, tooSlow 1',
+    `
+      startWithoutKids; turn: watch listener0, spawn kid1; advance 4000ms; reloadQueued;
+      advance 5999ms; advance 1ms: send leave to kid1, exceededReadyTimeout kid1`,
   ],
-  'hurried start: an explicit readyTimeout is not shortened': [
+  'queued reload: an explicit readyTimeout is not shortened': [
     { ...program, readyTimeout: 20_000 },
-    'begin; turn: watch, spawn 1; hurry; pass 19999; pass 1: leave 1, tooSlow 1',
+    `
+      startWithoutKids; turn: watch listener0, spawn kid1; reloadQueued; advance 19999ms;
+      advance 1ms: send leave to kid1, exceededReadyTimeout kid1`,
   ],
   "connectionTimeout: restarts for each connection of a sequential kid's batch": [
     { startKids: 1, maxKids: 1, slots: 2, isSequential: true, connectionTimeout: 100 },
     `
-      come 2: unwatch, order 1 x 2; 1 accepts 2; pass 60: watch; 1 finishes: done 1 1; kids: busy;
-      pass 99; pass 1: kill 1 for connection timeout, spawn 2`,
+      connect 2 clients + turn: unwatch listener0, order kid1 to accept 2; kid1 accepts 2;
+      advance 60ms: watch listener0; kid1 finishesConnection: done kid1 count=1; kidStates: busy;
+      advance 99ms; advance 1ms: kill kid1 reason="connection timeout", spawn kid2`,
   ],
   'connectionTimeout: a kid that enforces it itself is killed only 1 s later': [
     { startKids: 1, maxKids: 1, kidEnforcesConnectionTimeout: true, connectionTimeout: 100 },
-    '1 serves; pass 1099; pass 1: kill 1 for connection timeout, spawn 2',
+    `
+      kid1 acceptsNewClient; turn: watch listener0; advance 1099ms;
+      advance 1ms: kill kid1 reason="connection timeout", spawn kid2`,
   ],
 })
 
-test('hurried start: a kid that has already been starting for too long times out in the next turn', async (t) => {
+test('queued reload: a kid that has already been starting for too long times out in the next turn', async (t) => {
   const scenario = new Scenario(unlimited)
   scenario.turn()
   scenario.advance(20_000)

@@ -123,102 +123,120 @@ testScripts({
   "kid death: a kid's connections count as lost, and its open order as unanswered": [
     { startKids: 1, maxKids: 1, slots: 8 },
     `
-      come 3: unwatch, order 1 x 3; 1 accepts 3; turn: watch; 1 finishes: done 1 1;
-      come 2: unwatch, order 1 x 2; 1 dies: lost 2 and 2 of 1, gone 1;
-      count accepted done lost unanswered deaths: 3, 1, 2, 2, 1`,
+      connect 3 clients + turn: unwatch listener0, order kid1 to accept 3; kid1 accepts 3;
+      turn: watch listener0; kid1 finishesConnection: done kid1 count=1;
+      connect 2 clients + turn: unwatch listener0, order kid1 to accept 2;
+      kid1 dies: lost kid1 connections=2 unanswered=2, gone kid1;
+      counters: accepted=3, done=1, lost=2, unanswered=2, deaths=1`,
   ],
   'kid death: a killed kid is counted only when it is reaped': [
     { startKids: 1, maxKids: 1 },
     `
-      1 takes; 1 says nonsense: kill 1 for protocol; count lost deaths: 0, 0;
-      1 dies: lost 1 and 0 of 1, gone 1; count lost deaths: 1, 1`,
+      kid1 acceptsNewClient; kid1 sends nonsense: kill kid1 reason="protocol";
+      counters: lost=0, deaths=0; kid1 dies: lost kid1 connections=1 unanswered=0, gone kid1;
+      counters: lost=1, deaths=1`,
   ],
-  'kid death: an idle kid loses no connections': [{}, '1 dies: gone 1'],
+  'kid death: an idle kid loses no connections': [{}, 'kid1 dies: gone kid1'],
   'kid death: another kid is ordered for the connection of its unanswered order': [
     { startKids: 2 },
     `
-      come 1: unwatch, order 2 x 1; 2 dies: lost 0 and 1 of 2, gone 2;
-      turn: order 1 x 1, spawn 3`,
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      kid2 dies: lost kid2 connections=0 unanswered=1, gone kid2;
+      turn: order kid1 to accept 1, spawn kid3`,
   ],
   "kid death: a killed kid's order reserves its connection until the kid is reaped": [
     { startKids: 2, maxKids: 2 },
     `
-      come 1: unwatch, order 2 x 1; 2 says nonsense: kill 2 for protocol; turn: spawn 3;
-      come 1: order 1 x 1 (but no more than that)`,
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      kid2 sends nonsense: kill kid2 reason="protocol"; turn: spawn kid3;
+      connect 1 client + turn: order kid1 to accept 1 (but no more than that)`,
   ],
   'kid restart: a killed kid is replaced before it is reaped': [
     { startKids: 1, maxKids: 1 },
-    '1 says nonsense: kill 1 for protocol; turn: spawn 2; kids: killed, pending',
+    `
+      kid1 sends nonsense: kill kid1 reason="protocol"; turn: spawn kid2;
+      kidStates: killed, pending`,
   ],
   'startup: the server gives up if none of the initial kids comes up': [
     { startKids: 2 },
     `
-      begin; turn: watch, spawn 1; turn: spawn 2; 1 dies: gone 1;
-      turn (a first kid that failed is not replaced); 2 dies: gone 2;
-      turn: unwatch, closeListener, stopped`,
+      startWithoutKids; turn: watch listener0, spawn kid1; turn: spawn kid2; kid1 dies: gone kid1;
+      turn (a first kid that failed is not replaced); kid2 dies: gone kid2;
+      turn: unwatch listener0, close listener0, serverStopped`,
   ],
   'startup: giving up counts the waiting connections as abandoned': [
     {},
     `
-      begin; turn: watch, spawn 1; come 3: unwatch; 1 dies: gone 1;
-      turn: closeListener, stopped; count abandoned: 3`,
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      connect 3 clients + turn: unwatch listener0; kid1 dies: gone kid1;
+      turn: close listener0, serverStopped; counters: abandoned=3`,
   ],
   'startup: an initial kid that misses readyTimeout counts as failed': [
     {},
     `
-      begin; turn: watch, spawn 1; pass 10000: kill 1 for ready timeout; 1 dies: gone 1;
-      turn: unwatch, closeListener, stopped`,
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      advance 10000ms: kill kid1 reason="ready timeout"; kid1 dies: gone kid1;
+      turn: unwatch listener0, close listener0, serverStopped`,
   ],
   'startup: once one initial kid is up, the failed ones are replaced': [
     { startKids: 2 },
     `
-      begin; turn: watch, spawn 1; turn: spawn 2; 1 dies: gone 1; 2 says idle 1: up 2;
-      turn: spawn 3`,
+      startWithoutKids; turn: watch listener0, spawn kid1; turn: spawn kid2; kid1 dies: gone kid1;
+      kid2 sends idle slots=1: up kid2; turn: spawn kid3`,
   ],
   'kid restart: a pending kid that misses readyTimeout is killed and replaced': [
     { startKids: 1, maxKids: 2 },
-    '1 takes; come 1: spawn 2; kids: busy, pending; pass 10000: kill 2 for ready timeout, spawn 3',
+    `
+      kid1 acceptsNewClient; connect 1 client + turn: spawn kid2; kidStates: busy, pending;
+      advance 10000ms: kill kid2 reason="ready timeout", spawn kid3`,
   ],
   'restart backoff: starts after five early deaths, is reported, and doubles with the next': [
     { startKids: 2, maxKids: 2 },
     `
-      1 dies: gone 1; turn: spawn 3; 3 dies: gone 3; turn: spawn 4; 4 dies: gone 4;
-      turn: spawn 5; 5 dies: gone 5; turn: spawn 6; 6 dies: gone 6; turn: spawn 7;
-      7 dies: gone 7, spawnBackoff 1000; pass 999; pass 1: spawn 8;
-      8 dies: gone 8, spawnBackoff 2000; pass 1999; pass 1: spawn 9; 9 says idle 1: up 9;
-      9 dies: gone 9; turn: spawn 10 (one that came up ends it)`,
+      kid1 dies: gone kid1; turn: spawn kid3; kid3 dies: gone kid3; turn: spawn kid4;
+      kid4 dies: gone kid4; turn: spawn kid5; kid5 dies: gone kid5; turn: spawn kid6;
+      kid6 dies: gone kid6; turn: spawn kid7; kid7 dies: gone kid7, spawnBackoff 1000ms;
+      advance 999ms; advance 1ms: spawn kid8; kid8 dies: gone kid8, spawnBackoff 2000ms;
+      advance 1999ms; advance 1ms: spawn kid9; kid9 sends idle slots=1: up kid9;
+      kid9 dies: gone kid9; turn: spawn kid10 (one that came up ends it)`,
   ],
   'restart backoff: an empty pool still tries one kid per second': [
     { startKids: 2, maxKids: 2 },
     `
-      2 dies: gone 2; turn: spawn 3; 3 says idle 1: up 3; 3 dies: gone 3; turn: spawn 4;
-      4 says idle 1: up 4; 4 dies: gone 4, crashLoop; turn: spawn 5; 5 says idle 1: up 5;
-      5 dies: gone 5;
-      turn: spawn 6; 6 says idle 1: up 6; 6 dies: gone 6, spawnBackoff 1000; turn; pass 999;
-      pass 1: spawn 7; 7 says idle 1: up 7; 7 dies: gone 7, spawnBackoff 2000;
-      pass 1500 (the backoff lasts two seconds); 1 dies: gone 1;
-      turn: spawn 8 (but not with nobody there); 8 says idle 1: up 8; 8 dies: gone 8; pass 499`,
+      kid2 dies: gone kid2; turn: spawn kid3; kid3 sends idle slots=1: up kid3;
+      kid3 dies: gone kid3; turn: spawn kid4; kid4 sends idle slots=1: up kid4;
+      kid4 dies: gone kid4, crashLoop; turn: spawn kid5; kid5 sends idle slots=1: up kid5;
+      kid5 dies: gone kid5; turn: spawn kid6; kid6 sends idle slots=1: up kid6;
+      kid6 dies: gone kid6, spawnBackoff 1000ms; turn; advance 999ms; advance 1ms: spawn kid7;
+      kid7 sends idle slots=1: up kid7; kid7 dies: gone kid7, spawnBackoff 2000ms;
+      advance 1500ms (the backoff lasts two seconds); kid1 dies: gone kid1;
+      turn: spawn kid8 (but not with nobody there); kid8 sends idle slots=1: up kid8;
+      kid8 dies: gone kid8; advance 499ms`,
   ],
   'restart backoff: a starting kid that closes its pipe is not replaced until it has exited': [
     { startKids: 1, maxKids: 1 },
     `
-      1 dies: gone 1; turn: spawn 2; 2 hangup; turn (so that it cannot cheat the budget);
-      2 dies: gone 2; turn: spawn 3; 3 hangup; turn (so that it cannot cheat the budget);
-      3 dies: gone 3; turn: spawn 4; 4 hangup; turn (so that it cannot cheat the budget);
-      4 dies: gone 4; turn: spawn 5; 5 hangup; turn (so that it cannot cheat the budget);
-      5 dies: gone 5; turn: spawn 6; 6 hangup; turn (so that it cannot cheat the budget);
-      6 dies: gone 6, spawnBackoff 1000; turn`,
+      kid1 dies: gone kid1; turn: spawn kid2; kid2 hangsUp;
+      turn (so that it cannot cheat the budget); kid2 dies: gone kid2; turn: spawn kid3;
+      kid3 hangsUp; turn (so that it cannot cheat the budget); kid3 dies: gone kid3;
+      turn: spawn kid4; kid4 hangsUp; turn (so that it cannot cheat the budget);
+      kid4 dies: gone kid4; turn: spawn kid5; kid5 hangsUp;
+      turn (so that it cannot cheat the budget); kid5 dies: gone kid5; turn: spawn kid6;
+      kid6 hangsUp; turn (so that it cannot cheat the budget);
+      kid6 dies: gone kid6, spawnBackoff 1000ms; turn`,
   ],
   'closed status pipe: a pending kid that keeps running is killed after acceptTimeout': [
     { startKids: 1, maxKids: 1 },
     `
-      1 dies: gone 1; turn: spawn 2; 2 hangup; pass 999;
-      pass 1: kill 2 for closed its pipe, spawn 3`,
+      kid1 dies: gone kid1; turn: spawn kid2; kid2 hangsUp; advance 999ms;
+      advance 1ms: kill kid2 reason="closed its pipe", spawn kid3`,
   ],
   'closed status pipe: a kid that closed its pipe before it was up is ordered at most once': [
     { maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 hangup; 1 says idle 1: up 1; turn;
-      come 1: unwatch, order 1 x 1; 1 unsent gone 1; turn: spawn 2; kids: leaving, pending`,
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 hangsUp;
+      kid1 sends idle slots=1: up kid1; turn;
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
+      kid1 orderUnsent pipe=gone seq=1; turn: spawn kid2; kidStates: leaving, pending`,
   ],
 })

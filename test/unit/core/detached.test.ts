@@ -67,36 +67,45 @@ testScripts({
   'detach: frees the slot immediately, but the connection still counts as held': [
     { startKids: 1, maxKids: 1 },
     `
-      1 serves; 1 says detach 1 1; kids: idle; count accepted done detached: 1, 0, 1; 1 takes;
-      1 says ended 1: done 1 1; count accepted done lost: 2, 1, 0`,
+      kid1 acceptsNewClient; turn: watch listener0; kid1 sends detach seq=1 count=1;
+      kidStates: idle; counters: accepted=1, done=0, detached=1; kid1 acceptsNewClient;
+      kid1 sends ended count=1: done kid1 count=1; counters: accepted=2, done=1, lost=0`,
   ],
   'detach: the detached connections of a dead kid count as lost': [
     { startKids: 1, maxKids: 1 },
     `
-      1 serves; 1 says detach 1 1; 1 dies: lost 1 and 0 of 1, gone 1;
-      count accepted done lost: 1, 0, 1`,
+      kid1 acceptsNewClient; turn: watch listener0; kid1 sends detach seq=1 count=1;
+      kid1 dies: lost kid1 connections=1 unanswered=0, gone kid1;
+      counters: accepted=1, done=0, lost=1`,
   ],
   '`report` command: is requested one at a time, and only from a kid with detached connections': [
     { startKids: 1, maxKids: 1 },
     `
-      1 serves; 1 says detach 1 1; 1 ask: report 1; 1 ask;
-      1 says detached 7 talks with ann: detached 1; 1 says reported 1: reported 1 1;
-      1 says ended 1: done 1 1; 1 ask; 99 ask (a kid that is gone)`,
+      kid1 acceptsNewClient; turn: watch listener0; kid1 sends detach seq=1 count=1;
+      kid1 reportRequested: send reportRequest to kid1; kid1 reportRequested;
+      kid1 sends detached id=7 text="talks with ann": detached kid1;
+      kid1 sends reported count=1: reported kid1 count=1;
+      kid1 sends ended count=1: done kid1 count=1; kid1 reportRequested;
+      kid99 reportRequested (a kid that is gone)`,
   ],
   'detach: a surplus kid is not retired while it has detached connections': [
     { startKids: 1, maxKids: 4, minKids: 0, maxSpare: 0, minSpare: 0, idleTimeout: 100 },
     `
-      1 serves; 1 says detach 1 1; pass 5000; 1 says ended 1: done 1 1;
-      pass 5000: leaving 1 retire, leave 1`,
+      kid1 acceptsNewClient; turn: watch listener0; kid1 sends detach seq=1 count=1; advance 5000ms;
+      kid1 sends ended count=1: done kid1 count=1;
+      advance 5000ms: leaving kid1 reason="retire", send leave to kid1`,
   ],
   'detach: of two surplus kids, the one without detached connections retires': [
     { startKids: 3, maxKids: 4, minKids: 0, minSpare: 1, maxSpare: 2 },
-    '3 takes; 3 says detach 1 1; pass 21000: watch, leaving 2 retire, leave 2',
+    `
+      kid3 acceptsNewClient; kid3 sends detach seq=1 count=1;
+      advance 21000ms: watch listener0, leaving kid2 reason="retire", send leave to kid2`,
   ],
   'detach: a draining kid stays until its detached connections end or its timeout expires': [
     { startKids: 1, maxKids: 1 },
     `
-      1 serves; 1 says detach 1 1; stop: unwatch; turn: leave 1, closeListener;
-      pass 30000: kill 1 for stop timeout`,
+      kid1 acceptsNewClient; turn: watch listener0; kid1 sends detach seq=1 count=1;
+      gracefulStop: unwatch listener0; turn: send leave to kid1, close listener0;
+      advance 30000ms: kill kid1 reason="stop timeout"`,
   ],
 })

@@ -120,65 +120,80 @@ testScripts({
   'minSpare: a starting kid counts as a spare, so a burst does not spawn one kid per connection': [
     { minKids: 0, minSpare: 2, maxSpare: 4, maxKids: 64, startKids: 2, slots: 4 },
     `
-      pass 2000; come 8: unwatch, order 2 x 4, order 1 x 4; 1 accepts 4; 2 accepts 4;
-      pass 1001: watch, spawn 3; turn; turn; turn; turn; turn;
-      kids: busy, busy, pending (the first of its second); come 4: unwatch; turn; turn; turn;
-      turn; turn; kids: busy, busy, pending (four wait, and it has four slots);
-      come 1: spawn 4; turn; turn; turn; turn; turn;
-      kids: busy, busy, pending, pending (for the fifth there is another)`,
+      advance 2000ms;
+      connect 8 clients + turn: unwatch listener0, order kid2 to accept 4, order kid1 to accept 4;
+      kid1 accepts 4; kid2 accepts 4; advance 1001ms: watch listener0, spawn kid3; turn; turn; turn;
+      turn; turn; kidStates: busy, busy, pending (the first of its second);
+      connect 4 clients + turn: unwatch listener0; turn; turn; turn; turn; turn;
+      kidStates: busy, busy, pending (four wait, and it has four slots);
+      connect 1 client + turn: spawn kid4; turn; turn; turn; turn; turn;
+      kidStates: busy, busy, pending, pending (for the fifth there is another)`,
   ],
   'on-demand pool: no kid is spawned until a client connects': [
     { startKids: 0, minKids: 0, minSpare: 0, maxKids: 4, idleTimeout: 60000 },
     `
-      begin; turn: watch; pass 10000; come 1: unwatch, spawn 1; 1 says idle 1: up 1;
-      turn: order 1 x 1; 1 accepts 1; 1 finishes: done 1 1; turn: watch; kids: idle`,
+      startWithoutKids; turn: watch listener0; advance 10000ms;
+      connect 1 client + turn: unwatch listener0, spawn kid1; kid1 sends idle slots=1: up kid1;
+      turn: order kid1 to accept 1; kid1 accepts 1; kid1 finishesConnection: done kid1 count=1;
+      turn: watch listener0; kidStates: idle`,
   ],
   'on-demand pool: a kid retires after idleTimeout': [
     { startKids: 0, minKids: 0, minSpare: 0, maxKids: 4, idleTimeout: 60000 },
     `
-      begin; come 1: spawn 1; turn; 1 says idle 1: up 1; turn: order 1 x 1; 1 accepts 1;
-      pass 90000: watch; 1 finishes: done 1 1; turn; pass 59000 (not before);
-      pass 2000: leaving 1 retire, leave 1; 1 dies: gone 1; kids;
-      come 1: unwatch, spawn 2 (and the next connection starts another)`,
+      startWithoutKids; connect 1 client + turn: spawn kid1; turn; kid1 sends idle slots=1: up kid1;
+      turn: order kid1 to accept 1; kid1 accepts 1; advance 90000ms: watch listener0;
+      kid1 finishesConnection: done kid1 count=1; turn; advance 59000ms (not before);
+      advance 2000ms: leaving kid1 reason="retire", send leave to kid1; kid1 dies: gone kid1;
+      kidStates;
+      connect 1 client + turn: unwatch listener0, spawn kid2
+        (and the next connection starts another)`,
   ],
   'on-demand pool: the server does not give up when its first kid fails to start': [
     { startKids: 0, minKids: 0, minSpare: 0, maxKids: 4, idleTimeout: 60000 },
     `
-      begin; turn: watch; come 1: unwatch, spawn 1; 1 dies: gone 1; turn: spawn 2;
-      2 dies: gone 2; turn: spawn 3; 3 dies: gone 3; turn: spawn 4; 4 dies: gone 4;
-      turn: spawn 5; 5 dies: gone 5, spawnBackoff 1000; turn;
-      pass 999: overloadBegan (a backoff follows the fifth); pass 2: spawn 6`,
+      startWithoutKids; turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, spawn kid1; kid1 dies: gone kid1;
+      turn: spawn kid2; kid2 dies: gone kid2; turn: spawn kid3; kid3 dies: gone kid3;
+      turn: spawn kid4; kid4 dies: gone kid4; turn: spawn kid5;
+      kid5 dies: gone kid5, spawnBackoff 1000ms; turn;
+      advance 999ms: overloadBegan (a backoff follows the fifth); advance 2ms: spawn kid6`,
   ],
   'poolFull event: is reported once, and only together with an overload': [
     { minKids: 0, minSpare: 1, maxSpare: 2, maxKids: 2, startKids: 2 },
     `
-      come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1; 2 accepts 1;
-      come 3 (not at once); pass 5000: overloadBegan, poolFull 2; come 1; pass 5000`,
+      connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
+      kid1 accepts 1; kid2 accepts 1; connect 3 clients + turn (not at once);
+      advance 5000ms: overloadBegan, poolFull kids=2; connect 1 client + turn; advance 5000ms`,
   ],
   'poolFull: is never reported for a fixed pool': [
     { startKids: 2, maxKids: 2, minKids: 2 },
     `
-      come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1; 2 accepts 1; come 3;
-      pass 5000: overloadBegan`,
+      connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
+      kid1 accepts 1; kid2 accepts 1; connect 3 clients + turn; advance 5000ms: overloadBegan`,
   ],
   'resize: a pool never shrinks below one kid': [
     { startKids: 3, maxKids: 3, minKids: 3 },
     `
-      resize -1: resized 2; resize -1: resized 1; resize -1: resized 1; resize -1: resized 1;
-      resize -1: resized 1; resize -1: resized 1; resize -1: resized 1; resize -1: resized 1;
-      resize -1: resized 1; pass 1000: leaving 2 retire, leave 2; 2 dies: gone 2;
-      pass 1000: leaving 3 retire, leave 3; 3 dies: gone 3; pass 1000; pass 1000; pass 1000;
-      pass 1000; pass 1000; pass 1000; pass 1000; kids: idle; resize 1: resized 2;
-      turn: spawn 4 (and it grows again from there)`,
+      resize by=-1: resized maxKids=2; resize by=-1: resized maxKids=1;
+      resize by=-1: resized maxKids=1; resize by=-1: resized maxKids=1;
+      resize by=-1: resized maxKids=1; resize by=-1: resized maxKids=1;
+      resize by=-1: resized maxKids=1; resize by=-1: resized maxKids=1;
+      resize by=-1: resized maxKids=1;
+      advance 1000ms: leaving kid2 reason="retire", send leave to kid2; kid2 dies: gone kid2;
+      advance 1000ms: leaving kid3 reason="retire", send leave to kid3; kid3 dies: gone kid3;
+      advance 1000ms; advance 1000ms; advance 1000ms; advance 1000ms; advance 1000ms;
+      advance 1000ms; advance 1000ms; kidStates: idle; resize by=1: resized maxKids=2;
+      turn: spawn kid4 (and it grows again from there)`,
   ],
   'resize: changes the maximum of an elastic pool, which spawns kids only on demand': [
     { minKids: 0, minSpare: 1, maxSpare: 4, maxKids: 2, startKids: 2 },
     `
-      come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1; 2 accepts 1; come 1;
-      pass 3000: overloadBegan, poolFull 2; resize 1: resized 3;
-      turn: spawn 3 (for the one who waits); resize -1: resized 2;
-      pass 2000: leaving 2 retire, leave 2, overloadEnded 3000;
-      2 dies: lost 1 and 0 of 2, gone 2`,
+      connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
+      kid1 accepts 1; kid2 accepts 1; connect 1 client + turn;
+      advance 3000ms: overloadBegan, poolFull kids=2; resize by=1: resized maxKids=3;
+      turn: spawn kid3 (for the one who waits); resize by=-1: resized maxKids=2;
+      advance 2000ms: leaving kid2 reason="retire", send leave to kid2, overloadEnded lasted=3000ms;
+      kid2 dies: lost kid2 connections=1 unanswered=0, gone kid2`,
   ],
 })
 

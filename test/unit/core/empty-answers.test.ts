@@ -124,63 +124,82 @@ testScripts({
   'empty answers to orders: a kid that answered 0 is skipped until another has accepted': [
     { startKids: 3 },
     `
-      come 1: unwatch, order 3 x 1; 3 accepts 0; turn: order 2 x 1; 2 accepts 1;
-      come 1: order 3 x 1 (and is asked again once somebody has accepted)`,
+      connect 1 client + turn: unwatch listener0, order kid3 to accept 1; kid3 accepts 0;
+      turn: order kid2 to accept 1; kid2 accepts 1;
+      connect 1 client + turn: order kid3 to accept 1
+        (and is asked again once somebody has accepted)`,
   ],
   'empty answers to orders: a kid that answers 0 three times while others accept is killed': [
     { startKids: 2, maxKids: 2 },
     `
-      come 1: unwatch, order 2 x 1; kids: idle, ordered (the suspect is asked first);
-      2 accepts 0; turn: order 1 x 1; 1 accepts 1; 1 finishes: done 1 1; turn: watch;
-      come 1: unwatch, order 2 x 1; kids: idle, ordered (the suspect is asked first);
-      2 accepts 0; turn: order 1 x 1; 1 accepts 1; 1 finishes: done 1 1; turn: watch;
-      come 1: unwatch, order 2 x 1; kids: idle, ordered (the suspect is asked first);
-      2 accepts 0; turn: kill 2 for accepts nothing, order 1 x 1, spawn 3; 1 accepts 1;
-      1 finishes: done 1 1; turn: watch (and every connection was served)`,
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      kidStates: idle, ordered (the suspect is asked first); kid2 accepts 0;
+      turn: order kid1 to accept 1; kid1 accepts 1; kid1 finishesConnection: done kid1 count=1;
+      turn: watch listener0; connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      kidStates: idle, ordered (the suspect is asked first); kid2 accepts 0;
+      turn: order kid1 to accept 1; kid1 accepts 1; kid1 finishesConnection: done kid1 count=1;
+      turn: watch listener0; connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      kidStates: idle, ordered (the suspect is asked first); kid2 accepts 0;
+      turn: kill kid2 reason="accepts nothing", order kid1 to accept 1, spawn kid3; kid1 accepts 1;
+      kid1 finishesConnection: done kid1 count=1;
+      turn: watch listener0 (and every connection was served)`,
   ],
   'listener backoff: a kid that becomes idle during a retry delay is ordered immediately': [
     { startKids: 2, maxKids: 2 },
     `
-      2 takes; come 1: order 1 x 1; 1 accepts 0; turn; 2 finishes: done 2 1; turn: order 2 x 1;
-      2 accepts 1 (and what it accepts ends the backoff)`,
+      kid2 acceptsNewClient; connect 1 client + turn: order kid1 to accept 1; kid1 accepts 0; turn;
+      kid2 finishesConnection: done kid2 count=1; turn: order kid2 to accept 1;
+      kid2 accepts 1 (and what it accepts ends the backoff)`,
   ],
   'accept error ENFILE: is reported once, even after partly successful accepts': [
     { startKids: 1, maxKids: 1, slots: 8 },
     `
-      come 8: unwatch, order 1 x 8; 1 fails ENFILE 1: listenerBackoff ENFILE;
-      pass 100: order 1 x 7; 1 fails ENFILE 1; pass 100: order 1 x 6; 1 accepts 1;
-      turn: order 1 x 5; 1 fails ENFILE: listenerBackoff ENFILE (and again after that)`,
+      connect 8 clients + turn: unwatch listener0, order kid1 to accept 8;
+      kid1 failsToAccept code=ENFILE accepted=1: listenerBackoff code=ENFILE;
+      advance 100ms: order kid1 to accept 7; kid1 failsToAccept code=ENFILE accepted=1;
+      advance 100ms: order kid1 to accept 6; kid1 accepts 1; turn: order kid1 to accept 5;
+      kid1 failsToAccept code=ENFILE: listenerBackoff code=ENFILE (and again after that)`,
   ],
   'accept error EMFILE: the kid is drained, finishes its connections and is replaced': [
     { startKids: 1, maxKids: 1, slots: 2 },
     `
-      come 2: unwatch, order 1 x 2;
-      1 fails EMFILE 1: leaving 1 accept failed with EMFILE, leave 1; turn: spawn 2;
-      1 finishes: done 1 1; 1 dies: gone 1`,
+      connect 2 clients + turn: unwatch listener0, order kid1 to accept 2;
+      kid1 failsToAccept code=EMFILE accepted=1: leaving kid1 reason="accept failed with EMFILE",
+        send leave to kid1;
+      turn: spawn kid2; kid1 finishesConnection: done kid1 count=1; kid1 dies: gone kid1`,
   ],
   'accept error ECONNABORTED: counts as an empty answer': [
     {},
     `
-      come 1: unwatch, order 2 x 1; 2 fails ECONNABORTED; count failed empty: 1, 1;
-      turn: order 1 x 1`,
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      kid2 failsToAccept code=ECONNABORTED; counters: failed=1, empty=1;
+      turn: order kid1 to accept 1`,
   ],
   'empty answers to orders: a resource shortage does not count against a kid': [
     { startKids: 2, maxKids: 2 },
     `
-      come 1: unwatch, order 2 x 1; 2 fails ENFILE: listenerBackoff ENFILE; pass 100: order 1 x 1;
-      1 accepts 1; 1 finishes: done 1 1; pass 100: watch; 1 takes; pass 100: watch;
-      1 finishes: done 1 1; pass 100; 1 takes; pass 100: watch; 1 finishes: done 1 1; pass 100;
-      1 takes; pass 100: watch; 1 finishes: done 1 1; pass 100`,
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      kid2 failsToAccept code=ENFILE: listenerBackoff code=ENFILE;
+      advance 100ms: order kid1 to accept 1; kid1 accepts 1;
+      kid1 finishesConnection: done kid1 count=1; advance 100ms: watch listener0;
+      kid1 acceptsNewClient; advance 100ms: watch listener0;
+      kid1 finishesConnection: done kid1 count=1; advance 100ms; kid1 acceptsNewClient;
+      advance 100ms: watch listener0; kid1 finishesConnection: done kid1 count=1; advance 100ms;
+      kid1 acceptsNewClient; advance 100ms: watch listener0;
+      kid1 finishesConnection: done kid1 count=1; advance 100ms`,
   ],
   'empty answers to orders: a kid that starts draining while an order is in transit is not killed':
     [
       { startKids: 2, maxKids: 2 },
       `
-      come 1: unwatch, order 2 x 1; kids: idle, ordered; 2 accepts 0; turn: order 1 x 1;
-      1 accepts 1; 1 finishes: done 1 1; come 1: order 2 x 1; kids: idle, ordered;
-      2 accepts 0; turn: order 1 x 1; 1 accepts 1; 1 finishes: done 1 1; come 1: order 2 x 1;
-      kids: idle, ordered; 2 says leaving tired: leaving 2 tired; 2 accepts 0;
-      turn: order 1 x 1, spawn 3; 1 accepts 1; 1 finishes: done 1 1`,
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1; kidStates: idle, ordered;
+      kid2 accepts 0; turn: order kid1 to accept 1; kid1 accepts 1;
+      kid1 finishesConnection: done kid1 count=1; connect 1 client + turn: order kid2 to accept 1;
+      kidStates: idle, ordered; kid2 accepts 0; turn: order kid1 to accept 1; kid1 accepts 1;
+      kid1 finishesConnection: done kid1 count=1; connect 1 client + turn: order kid2 to accept 1;
+      kidStates: idle, ordered; kid2 sends leaving reason="tired": leaving kid2 reason="tired";
+      kid2 accepts 0; turn: order kid1 to accept 1, spawn kid3; kid1 accepts 1;
+      kid1 finishesConnection: done kid1 count=1`,
     ],
 })
 
@@ -188,7 +207,8 @@ testScripts({
   'empty answers to orders: are not held against a kid if a late order took the connection': [
     { startKids: 2, maxKids: 2 },
     `
-      come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 0; turn; pass 5; 2 accepts 1; 2 finishes: done 2 1;
-      turn: order 2 x 1 (a suspect would come first)`,
+      connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
+      kid1 accepts 0; turn; advance 5ms; kid2 accepts 1; kid2 finishesConnection: done kid2 count=1;
+      turn: order kid2 to accept 1 (a suspect would come first)`,
   ],
 })

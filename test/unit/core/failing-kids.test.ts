@@ -111,23 +111,33 @@ test('failing kid: a failing canary still gets the share of the reload check', a
   t.ok(kids.filter((kid) => kid === 5).length >= 5, kids.join())
 })
 
-const kid3Fails = 'up pings; 3 serves; 3 says failure; 3 finishes: done 3 1'
+const kid3Fails = `
+  kidsSupport pings; kid3 acceptsNewClient; turn: watch listener0; kid3 sends failure;
+  kid3 finishesConnection: done kid3 count=1`
 
 testScripts({
   'failing kid: is ordered at once if no other kid has a free slot': [
     fixedPool(2, { slots: 1 }),
-    'up pings; 2 serves; 1 serves; 1 says failure; 1 finishes: done 1 1; 1 takes',
+    `
+      kidsSupport pings; kid2 acceptsNewClient; turn: watch listener0; kid1 acceptsNewClient;
+      turn: watch listener0; kid1 sends failure; kid1 finishesConnection: done kid1 count=1;
+      kid1 acceptsNewClient`,
   ],
   'failing kid: the rotation outlasts a pause of under 1 s': [
     fixedPool(3),
-    `${kid3Fails}; pass 999; 2 takes`,
+    `${kid3Fails}; advance 999ms; kid2 acceptsNewClient`,
   ],
   'failing kid: the rotation outlasts a pause while a connection is open': [
     fixedPool(3),
-    `${kid3Fails}; 2 serves; pass 5000; 1 takes`,
+    `
+      ${kid3Fails}; kid2 acceptsNewClient; turn: watch listener0; advance 5000ms;
+      kid1 acceptsNewClient`,
   ],
   'failing kid: a failure that follows its done also undoes the use': [
     fixedPool(3),
-    `${kid3Fails}; 2 serves; 2 finishes: done 2 1; 2 says failure; pass 1000; 3 takes`,
+    `
+      ${kid3Fails}; kid2 acceptsNewClient; turn: watch listener0;
+      kid2 finishesConnection: done kid2 count=1; kid2 sends failure; advance 1000ms;
+      kid3 acceptsNewClient`,
   ],
 })

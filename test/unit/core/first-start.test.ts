@@ -2,7 +2,8 @@
 
 import t from 'tap'
 import { ofType, Scenario } from './scenario.js'
-import { formatEffect, testScripts } from './scripts.js'
+import { formatEffect } from './script-effects.js'
+import { testScripts } from './scripts.js'
 
 const oneApp = { startKids: 1, maxKids: 1, minKids: 1, startsFirstKidAlone: true }
 
@@ -10,44 +11,49 @@ testScripts({
   'first start: an app with one kid is tried three times': [
     oneApp,
     `
-      begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2; 2 dies: gone 2; turn: spawn 3;
-      3 dies: gone 3; turn: unwatch, closeListener, stopped`,
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 dies: gone kid1; turn: spawn kid2;
+      kid2 dies: gone kid2; turn: spawn kid3; kid3 dies: gone kid3;
+      turn: unwatch listener0, close listener0, serverStopped`,
   ],
   'first start: after a failed attempt, an autoscaling pool still starts all of startKids': [
     { startKids: 2, minKids: 0, startsFirstKidAlone: true },
     `
-      begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2; 2 says idle 1: up 2;
-      turn: spawn 3; turn; kids: idle, pending`,
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 dies: gone kid1; turn: spawn kid2;
+      kid2 sends idle slots=1: up kid2; turn: spawn kid3; turn; kidStates: idle, pending`,
   ],
   'retryStart: retryDelay is the pause after every attempt': [
     { ...oneApp, retriesStart: true, retryDelay: 3_000 },
     `
-      begin; turn: watch, spawn 1; 1 dies: gone 1; turn: startFailed 3000; pass 2999;
-      pass 1: spawn 2; 2 dies: gone 2; turn: startFailed 3000; pass 3000: spawn 3;
-      3 says idle 1: up 3; turn; kids: idle`,
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 dies: gone kid1;
+      turn: startFailed retryIn=3000ms; advance 2999ms; advance 1ms: spawn kid2;
+      kid2 dies: gone kid2; turn: startFailed retryIn=3000ms; advance 3000ms: spawn kid3;
+      kid3 sends idle slots=1: up kid3; turn; kidStates: idle`,
   ],
   'retryStart: kids that start together fail as one attempt, and are retried together': [
     { startKids: 2, retriesStart: true },
     `
-      begin; turn: watch, spawn 1; turn: spawn 2; 1 dies: gone 1; turn; 2 dies: gone 2;
-      turn: startFailed 1000; pass 1000: spawn 3; turn: spawn 4; turn; kids: pending, pending`,
+      startWithoutKids; turn: watch listener0, spawn kid1; turn: spawn kid2; kid1 dies: gone kid1;
+      turn; kid2 dies: gone kid2; turn: startFailed retryIn=1000ms; advance 1000ms: spawn kid3;
+      turn: spawn kid4; turn; kidStates: pending, pending`,
   ],
   'first start: restartDelay does not apply to its attempts': [
     { ...oneApp, restartDelay: 5_000, hasClients: false },
-    'begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2',
+    'startWithoutKids; turn: watch listener0, spawn kid1; kid1 dies: gone kid1; turn: spawn kid2',
   ],
   'retryStart: a stop ends the pause': [
     { ...oneApp, retriesStart: true },
     `
-      begin; turn: watch, spawn 1; 1 dies: gone 1; turn: startFailed 1000; stop: unwatch;
-      turn: closeListener, stopped`,
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 dies: gone kid1;
+      turn: startFailed retryIn=1000ms; gracefulStop: unwatch listener0;
+      turn: close listener0, serverStopped`,
   ],
   'retryStart: a reload ends the pause, and the retries continue if it fails': [
     { ...oneApp, retriesStart: true },
     `
-      begin; turn: watch, spawn 1; 1 dies: gone 1; turn: startFailed 1000; reload; turn: spawn 2;
-      2 dies: gone 2, reloadFailed 2; turn: startFailed 2000; reload; turn: spawn 3;
-      3 says idle 1: up 3, reloaded`,
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 dies: gone kid1;
+      turn: startFailed retryIn=1000ms; reload; turn: spawn kid2;
+      kid2 dies: gone kid2, reloadFailed kid2; turn: startFailed retryIn=2000ms; reload;
+      turn: spawn kid3; kid3 sends idle slots=1: up kid3, reloaded`,
   ],
 })
 
@@ -85,7 +91,7 @@ t.test(
     for (let kid = 1; kid <= 17; kid++) {
       scenario.advance(2_000)
       const effects = [...scenario.reap(kid), ...scenario.turn()]
-      t.strictSame(effects.map(formatEffect), [`gone ${kid}`, 'startFailed 2000'])
+      t.strictSame(effects.map(formatEffect), [`gone kid${kid}`, 'startFailed retryIn=2000ms'])
     }
   },
 )

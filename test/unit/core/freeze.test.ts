@@ -159,23 +159,29 @@ testScripts({
   'frozen pool after a failed start: only a kid that was spawned later thaws it': [
     { startKids: 3 },
     `
-      3 dies: gone 3; turn: spawn 4; freeze thawsOnStart; 4 says idle 1: up 4; 2 dies: gone 2;
-      pass 1000: spawn 5; 5 says idle 1: up 5, thawed 5`,
+      kid3 dies: gone kid3; turn: spawn kid4; freezePool thawsOnStart;
+      kid4 sends idle slots=1: up kid4; kid2 dies: gone kid2; advance 1000ms: spawn kid5;
+      kid5 sends idle slots=1: up kid5, thawed kid5`,
   ],
   'frozen pool after a failed start: without a kid, there is no pause and no thaw': [
     { startKids: 1 },
-    '1 dies: gone 1; freeze thawsOnStart; turn: spawn 2; 2 says idle 1: up 2',
+    `
+      kid1 dies: gone kid1; freezePool thawsOnStart; turn: spawn kid2;
+      kid2 sends idle slots=1: up kid2`,
   ],
   'frozen pool: a cluster worker that comes up does not thaw it': [
     forking,
-    `${unitIsUp}; freeze; 1 forks: spawn 3; 3 opens: up 3`,
+    `${unitIsUp}; freezePool; kid1 forksWorker: spawn kid3; kid3 listensAndSendsIdle: up kid3`,
   ],
   'frozen pool: a probe that has no room is retried after a second, not at once': [
     {},
-    'freeze thawsOnStart; tasks 2; 2 says leaving tired: leaving 2 tired; pass 5000; due: 1000; 2 dies: gone 2; turn: spawn 3',
+    `
+      freezePool thawsOnStart; taskLimit kidsThatFit=2;
+      kid2 sends leaving reason="tired": leaving kid2 reason="tired"; advance 5000ms;
+      nextTurnIn: 1000ms; kid2 dies: gone kid2; turn: spawn kid3`,
   ],
   'frozen pool: ends when only a cluster primary is left': [
     forking,
-    `${unitIsUp}; freeze; 2 dies: gone 2; 1 recycle; turn: spawn 3`,
+    `${unitIsUp}; freezePool; kid2 dies: gone kid2; kid1 recycleRequested; turn: spawn kid3`,
   ],
 })

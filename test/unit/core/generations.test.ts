@@ -200,77 +200,88 @@ testScripts({
   'reload: each new kid that comes up drains exactly one old kid': [
     { startKids: 3, maxKids: 3, minKids: 3, reloadStep: 3 },
     `
-      reload; turn: spawn 4; turn: spawn 5; turn: spawn 6;
-      kids: idle, idle, idle, pending, pending, pending (the new ones stand beside the old);
-      4 says idle 1: up 4, leaving 1 reload, leave 1;
-      kids: leaving, idle, idle, idle, pending, pending (never fewer than before);
-      5 says idle 1: up 5, leaving 2 reload, leave 2;
-      kids: leaving, leaving, idle, idle, idle, pending (never fewer than before);
-      6 says idle 1: up 6, leaving 3 reload, leave 3, reloaded;
-      kids: leaving, leaving, leaving, idle, idle, idle (never fewer than before)`,
+      reload; turn: spawn kid4; turn: spawn kid5; turn: spawn kid6;
+      kidStates: idle, idle, idle, pending, pending, pending (the new ones stand beside the old);
+      kid4 sends idle slots=1: up kid4, leaving kid1 reason="reload", send leave to kid1;
+      kidStates: leaving, idle, idle, idle, pending, pending (never fewer than before);
+      kid5 sends idle slots=1: up kid5, leaving kid2 reason="reload", send leave to kid2;
+      kidStates: leaving, leaving, idle, idle, idle, pending (never fewer than before);
+      kid6 sends idle slots=1: up kid6, leaving kid3 reason="reload", send leave to kid3, reloaded;
+      kidStates: leaving, leaving, leaving, idle, idle, idle (never fewer than before)`,
   ],
   'reload: finishes even while a replacement kid is still starting': [
     { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 },
     `
-      reload; turn: spawn 3; turn: spawn 4; 3 says idle 1: up 3, leaving 1 reload, leave 1;
-      3 says leaving served its time: leaving 3 served its time; turn: spawn 5;
-      4 says idle 1: up 4, leaving 2 reload, leave 2, reloaded;
-      kids: leaving, leaving, leaving, idle, pending`,
+      reload; turn: spawn kid3; turn: spawn kid4;
+      kid3 sends idle slots=1: up kid3, leaving kid1 reason="reload", send leave to kid1;
+      kid3 sends leaving reason="served its time": leaving kid3 reason="served its time";
+      turn: spawn kid5;
+      kid4 sends idle slots=1: up kid4, leaving kid2 reason="reload", send leave to kid2, reloaded;
+      kidStates: leaving, leaving, leaving, idle, pending`,
   ],
   'reload: old kids take orders until they are drained': [
     { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 },
     `
-      reload; turn: spawn 3; turn: spawn 4; come 2: unwatch, order 2 x 1, order 1 x 1;
-      1 accepts 1; 2 accepts 1; kids: busy, busy, pending, pending`,
+      reload; turn: spawn kid3; turn: spawn kid4;
+      connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
+      kid1 accepts 1; kid2 accepts 1; kidStates: busy, busy, pending, pending`,
   ],
   'reload: a busy old kid is drained last, and finishes its connection': [
     { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 },
     `
-      2 takes; reload; turn: watch, spawn 3; turn: spawn 4;
-      3 says idle 1: up 3, leaving 1 reload, leave 1;
-      4 says idle 1: up 4, leaving 2 reload, leave 2, reloaded; 2 finishes: done 2 1`,
+      kid2 acceptsNewClient; reload; turn: watch listener0, spawn kid3; turn: spawn kid4;
+      kid3 sends idle slots=1: up kid3, leaving kid1 reason="reload", send leave to kid1;
+      kid4 sends idle slots=1: up kid4, leaving kid2 reason="reload", send leave to kid2, reloaded;
+      kid2 finishesConnection: done kid2 count=1`,
   ],
   'reload: the number of a failed generation is not reused': [
     { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 1 },
     `
-      reload; turn: spawn 2; 2 dies: gone 2, reloadFailed 2; reload; turn: spawn 3;
-      3 says idle 1: up 3, leaving 1 reload, leave 1, reloaded`,
+      reload; turn: spawn kid2; kid2 dies: gone kid2, reloadFailed kid2; reload; turn: spawn kid3;
+      kid3 sends idle slots=1: up kid3, leaving kid1 reason="reload", send leave to kid1, reloaded`,
   ],
   'reload: once a new kid has been up, further kid deaths no longer roll it back': [
     { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 },
     `
-      reload; turn: spawn 3; turn: spawn 4; 3 says idle 1: up 3, leaving 1 reload, leave 1;
-      4 dies: gone 4; 1 dies: gone 1; turn: spawn 5;
-      kids: idle, idle, pending (another takes the place of the one that died);
-      5 says idle 1: up 5, leaving 2 reload, leave 2, reloaded`,
+      reload; turn: spawn kid3; turn: spawn kid4;
+      kid3 sends idle slots=1: up kid3, leaving kid1 reason="reload", send leave to kid1;
+      kid4 dies: gone kid4; kid1 dies: gone kid1; turn: spawn kid5;
+      kidStates: idle, idle, pending (another takes the place of the one that died);
+      kid5 sends idle slots=1: up kid5, leaving kid2 reason="reload", send leave to kid2, reloaded`,
   ],
   'reload: an on-demand pool tests the new handler with one kid': [
     { startKids: 0, minKids: 0, minSpare: 0, idleTimeout: 60000 },
-    'begin; turn: watch; reload; turn: spawn 1; 1 dies: gone 1, reloadFailed 1',
+    `
+      startWithoutKids; turn: watch listener0; reload; turn: spawn kid1;
+      kid1 dies: gone kid1, reloadFailed kid1`,
   ],
   'parked server: drains all kids but keeps the listeners, and a reload serves the backlog': [
     { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 },
     `
-      park: leave 1, leave 2, unwatch, parked; 1 dies: gone 1; 2 dies: gone 2;
-      arrive 3 (nobody looks); pass 60000; reload; turn: spawn 3; turn: spawn 4;
-      3 says idle 1: up 3, reloaded; turn: order 3 x 1`,
+      parkServer: send leave to kid1, send leave to kid2, unwatch listener0, serverParked;
+      kid1 dies: gone kid1; kid2 dies: gone kid2; connect 3 clients (nobody looks); advance 60000ms;
+      reload; turn: spawn kid3; turn: spawn kid4; kid3 sends idle slots=1: up kid3, reloaded;
+      turn: order kid3 to accept 1`,
   ],
   'upgrade handover: the old parent leaves the backlog alone, and counts nothing as abandoned': [
     { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 1 },
     `
-      1 takes; arrive 5; handOver: leave 1, closeListener; 1 finishes: done 1 1;
-      1 dies: gone 1, stopped`,
+      kid1 acceptsNewClient; connect 5 clients;
+      handOverToNewParent: send leave to kid1, close listener0;
+      kid1 finishesConnection: done kid1 count=1; kid1 dies: gone kid1, serverStopped`,
   ],
   'upgrade handover: a parked server stops immediately': [
     { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 1 },
-    'park: leave 1, unwatch, parked; 1 dies: gone 1; handOver: closeListener, stopped',
+    `
+      parkServer: send leave to kid1, unwatch listener0, serverParked; kid1 dies: gone kid1;
+      handOverToNewParent: close listener0, serverStopped`,
   ],
 })
 
 testScripts({
   'reload: is not failed by a kid of an earlier generation that never came up': [
     { startKids: 1, maxKids: 1 },
-    '1 recycle; turn: spawn 2; reload; 2 dies: gone 2; turn: spawn 3',
+    'kid1 recycleRequested; turn: spawn kid2; reload; kid2 dies: gone kid2; turn: spawn kid3',
   ],
 })
 

@@ -11,47 +11,57 @@ testScripts({
   'kid inspection: a kid gets no order while its inspector is in use': [
     single,
     `
-      1 inspected on; kids: late; come: unwatch; 1 inspected off; turn: order 1 x 1;
-      9 inspected on (already gone)`,
+      kid1 inspectionBegins; kidStates: late; connect 1 client + turn: unwatch listener0;
+      kid1 inspectionEnds; turn: order kid1 to accept 1; kid9 inspectionBegins (already gone)`,
   ],
   'kid inspection: a kid is not pinged while its inspector is in use, and an open ping is dropped':
     [
       single,
       `
-      up pings; pass 10001; tick: ping 1; 1 inspected on; pass 1000; tick; 1 inspected off;
-      tick: ping 1`,
+      kidsSupport pings; advance 10001ms; tick: send ping to kid1; kid1 inspectionBegins;
+      advance 1000ms; tick; kid1 inspectionEnds; tick: send ping to kid1`,
     ],
   'pingAll event: pings an idle kid at once, unless it has just sent a status': [
     single,
-    'up pings; tick; pass 1000; pingAll; tick; pass 1; pingAll: ping 1',
+    `
+      kidsSupport pings; tick; advance 1000ms; pingAll; tick; advance 1ms;
+      pingAll: send ping to kid1`,
   ],
   'pingAll event: a kid counts as blocked 500 ms after the ping': [
     single,
-    'up pings; pass 1001; pingAll: ping 1; pass 499; pingAll; kids: idle; pass 1; pingAll; kids: late',
+    `
+      kidsSupport pings; advance 1001ms; pingAll: send ping to kid1; advance 499ms; pingAll;
+      kidStates: idle; advance 1ms; pingAll; kidStates: late`,
   ],
   'stopped kid: is killed when its order is overdue and clients wait': [
     single,
     `
-      up pings; come 2: unwatch, order 1 x 1; pass 999: overloadBegan; 1 stopped; pass 1: ping 1;
-      1 stopped: kill 1 for accept timeout`,
+      kidsSupport pings; connect 2 clients + turn: unwatch listener0, order kid1 to accept 1;
+      advance 999ms: overloadBegan; kid1 isSuspendedBySignal; advance 1ms: send ping to kid1;
+      kid1 isSuspendedBySignal: kill kid1 reason="accept timeout"`,
   ],
   'stopped kid: is killed only after clients have waited for half the timeout': [
     single,
     `
-      up pings; pass 1001; pingAll: ping 1; pass 500; pingAll; pass 500; come: unwatch;
-      pass 499: overloadBegan; 1 stopped; pass 1; 1 stopped: kill 1 for accept timeout`,
+      kidsSupport pings; advance 1001ms; pingAll: send ping to kid1; advance 500ms; pingAll;
+      advance 500ms; connect 1 client + turn: unwatch listener0; advance 499ms: overloadBegan;
+      kid1 isSuspendedBySignal; advance 1ms;
+      kid1 isSuspendedBySignal: kill kid1 reason="accept timeout"`,
   ],
   'stopped kid: is not killed while it drains': [
     single,
     `
-      up pings; come 2: unwatch, order 1 x 1; pass 1000: overloadBegan, ping 1;
-      1 says leaving tired: leaving 1 tired; 1 stopped`,
+      kidsSupport pings; connect 2 clients + turn: unwatch listener0, order kid1 to accept 1;
+      advance 1000ms: overloadBegan, send ping to kid1;
+      kid1 sends leaving reason="tired": leaving kid1 reason="tired"; kid1 isSuspendedBySignal`,
   ],
   'stopped kid: is not killed for an unanswered standing order': [
     strict,
     `
-      up next; come 3: unwatch, order 1 x 1; 1 accepts 1; turn: next 1 x 1;
-      pass 2000: overloadBegan; 1 stopped`,
+      kidsSupport standingOrders;
+      connect 3 clients + turn: unwatch listener0, order kid1 to accept 1; kid1 accepts 1;
+      turn: standingOrder kid1 to accept 1; advance 2000ms: overloadBegan;
+      kid1 isSuspendedBySignal`,
   ],
 })
 

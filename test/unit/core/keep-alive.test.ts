@@ -207,80 +207,111 @@ testScripts({
   'keep-alive `room` notice: goes to a kid whose requests waited while it was blocked': [
     { startKids: 2, maxKids: 2 },
     `
-      2 parks 1; pass 1000; 2 says waiting 1; kids: idle, idle; turn: room 2; 2 says waiting 0;
-      pass 1000`,
+      kid2 acceptsAndParksNewClient seq=1; advance 1000ms; kid2 sends waiting count=1;
+      kidStates: idle, idle; turn: send roomInOtherKids to kid2; kid2 sends waiting count=0;
+      advance 1000ms`,
   ],
   'keep-alive `room` notice: is not sent while requests are waiting in the other kids too': [
     { startKids: 2, maxKids: 2 },
-    '2 parks 1; 1 parks 2; pass 1000; 1 says waiting 1; 2 says waiting 1; pass 1000',
+    `
+      kid2 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2; advance 1000ms;
+      kid1 sends waiting count=1; kid2 sends waiting count=1; advance 1000ms`,
   ],
   'drain grace: the maxKids limit also applies in a stop with an explicit drainGrace': [
     { startKids: 3, maxKids: 3, pick: 'fair', hasExplicitDrainGrace: true },
     `
-      1 parks 1; 2 parks 2; 3 parks 3; resize -1: resized 2; stop: unwatch;
-      pass 1: leave 1, leave 2, leave 3, closeListener, unpark 1 too many`,
+      kid1 acceptsAndParksNewClient seq=1; kid2 acceptsAndParksNewClient seq=2;
+      kid3 acceptsAndParksNewClient seq=3; resize by=-1: resized maxKids=2;
+      gracefulStop: unwatch listener0;
+      advance 1ms: send leave to kid1, send leave to kid2, send leave to kid3, close listener0,
+        send closeParked to kid1 reason="too many"`,
   ],
   'drain grace: without drainGrace, a stop closes idle connections after 1 s': [
     { startKids: 3, maxKids: 3, pick: 'fair' },
     `
-      1 parks 1; 2 parks 2; 1 says leaving tired: leaving 1 tired; pass 1000: spawn 4; 3 serves;
-      stop: unwatch;
-      turn: leave 2, leave 3, leave 4, closeListener, unpark 1 stop (the first has left a second ago);
-      pass 999; pass 1: kill 4 for stop timeout, unpark 2 stop; 3 says park 3 1;
-      turn: unpark 3 stop (also one that becomes idle later); pass 1000 (and once)`,
+      kid1 acceptsAndParksNewClient seq=1; kid2 acceptsAndParksNewClient seq=2;
+      kid1 sends leaving reason="tired": leaving kid1 reason="tired"; advance 1000ms: spawn kid4;
+      kid3 acceptsNewClient; turn: watch listener0; gracefulStop: unwatch listener0;
+      turn: send leave to kid2, send leave to kid3, send leave to kid4, close listener0,
+        send closeParked to kid1 reason="stop" (the first has left a second ago);
+      advance 999ms;
+      advance 1ms: kill kid4 reason="stop timeout", send closeParked to kid2 reason="stop";
+      kid3 sends park seq=3 count=1;
+      turn: send closeParked to kid3 reason="stop" (also one that becomes idle later);
+      advance 1000ms (and once)`,
   ],
   'drain grace: an upgrade handover does not shorten it': [
     { startKids: 3, maxKids: 3, pick: 'fair' },
     `
-      1 parks 1; 2 parks 2; 1 says leaving tired: leaving 1 tired; pass 1000: spawn 4;
-      handOver: leave 2, leave 3, leave 4, unwatch, closeListener;
-      pass 1000: kill 4 for stop timeout`,
+      kid1 acceptsAndParksNewClient seq=1; kid2 acceptsAndParksNewClient seq=2;
+      kid1 sends leaving reason="tired": leaving kid1 reason="tired"; advance 1000ms: spawn kid4;
+      handOverToNewParent: send leave to kid2, send leave to kid3, send leave to kid4,
+        unwatch listener0, close listener0;
+      advance 1000ms: kill kid4 reason="stop timeout"`,
   ],
   'drain grace: a stop after an upgrade handover shortens it': [
     { startKids: 1, maxKids: 1 },
-    '1 parks 1; handOver: leave 1, unwatch, closeListener; pass 1000; stop; turn: unpark 1 stop',
+    `
+      kid1 acceptsAndParksNewClient seq=1;
+      handOverToNewParent: send leave to kid1, unwatch listener0, close listener0; advance 1000ms;
+      gracefulStop; turn: send closeParked to kid1 reason="stop"`,
   ],
   'waiting requests: cause a spawn while no kid is idle': [
     { startKids: 1, maxKids: 3 },
     `
-      1 parks 1; 1 parks 2; 1 says resume 1 1; 1 says waiting 1; turn: spawn 2;
-      pass 100 (one on its way will do for one); 2 says idle 1: up 2; turn;
-      pass 5: room 1 (and the kid gets a room notice)`,
+      kid1 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2;
+      kid1 sends resume seq=1 count=1; kid1 sends waiting count=1; turn: spawn kid2;
+      advance 100ms (one on its way will do for one); kid2 sends idle slots=1: up kid2; turn;
+      advance 5ms: send roomInOtherKids to kid1 (and the kid gets a room notice)`,
   ],
   'waiting requests: cause one spawn per request': [
     { startKids: 1, maxKids: 9 },
     `
-      1 parks 1; 1 parks 2; 1 parks 3; 1 says resume 1 1; 1 says waiting 2; turn: spawn 2;
-      pass 100: spawn 3`,
+      kid1 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2;
+      kid1 acceptsAndParksNewClient seq=3; kid1 sends resume seq=1 count=1;
+      kid1 sends waiting count=2; turn: spawn kid2; advance 100ms: spawn kid3`,
   ],
   'waiting requests: cause no spawn once they are no longer waiting': [
     { startKids: 1, maxKids: 3 },
-    '1 parks 1; 1 parks 2; 1 says resume 1 1; 1 says waiting 1; 1 says waiting 0; turn',
+    `
+      kid1 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2;
+      kid1 sends resume seq=1 count=1; kid1 sends waiting count=1; kid1 sends waiting count=0;
+      turn`,
   ],
   'waiting requests: never cause an order': [
     { startKids: 1, maxKids: 1 },
     `
-      1 parks 1; 1 parks 2; 1 parks 3; 1 parks 4; 1 says resume 1 1; 1 says waiting 3; turn;
-      1 says park 1 1; pass 1000`,
+      kid1 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2;
+      kid1 acceptsAndParksNewClient seq=3; kid1 acceptsAndParksNewClient seq=4;
+      kid1 sends resume seq=1 count=1; kid1 sends waiting count=3; turn;
+      kid1 sends park seq=1 count=1; advance 1000ms`,
   ],
   'waiting requests: are reported as an overload if the pool is full': [
     { startKids: 1, maxKids: 1 },
     `
-      1 parks 1; 1 parks 2; 1 says resume 1 1; 1 says waiting 1; turn; pass 99;
-      pass 1: overloadBegan; 1 says done 1 1: done 1 1; 1 says resume 2 1; turn;
-      pass 1000 (but every slot is taken); 1 says done 2 1: done 1 1; turn: overloadEnded 100`,
+      kid1 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2;
+      kid1 sends resume seq=1 count=1; kid1 sends waiting count=1; turn; advance 99ms;
+      advance 1ms: overloadBegan; kid1 sends done seq=1 count=1: done kid1 count=1;
+      kid1 sends resume seq=2 count=1; turn; advance 1000ms (but every slot is taken);
+      kid1 sends done seq=2 count=1: done kid1 count=1; turn: overloadEnded lasted=100ms`,
   ],
   '`pressure` notice: is also sent to kids that have only parked connections': [
     { startKids: 2, maxKids: 2, sendsPressureNotices: true },
     `
-      2 parks 1; come 2: unwatch, order 1 x 1, order 2 x 1; 1 accepts 1; 2 says resume 1 1;
-      2 accepts 0; 2 says leaving tired: leaving 2 tired; resize -1: resized 1; 2 says park 1 1;
-      turn: pressure 1, pressure 2`,
+      kid2 acceptsAndParksNewClient seq=1;
+      connect 2 clients + turn: unwatch listener0, order kid1 to accept 1, order kid2 to accept 1;
+      kid1 accepts 1; kid2 sends resume seq=1 count=1; kid2 accepts 0;
+      kid2 sends leaving reason="tired": leaving kid2 reason="tired";
+      resize by=-1: resized maxKids=1; kid2 sends park seq=1 count=1;
+      turn: send slotPressure to kid1, send slotPressure to kid2`,
   ],
   'shrinking pool: a kid without parked connections is preferred to one that has been idle longer':
     [
       { startKids: 3, maxKids: 4, minKids: 0, minSpare: 1, maxSpare: 2 },
-      '3 parks 1; 2 takes; 2 finishes: done 2 1; pass 21000: watch, leaving 2 retire, leave 2',
+      `
+      kid3 acceptsAndParksNewClient seq=1; kid2 acceptsNewClient;
+      kid2 finishesConnection: done kid2 count=1;
+      advance 21000ms: watch listener0, leaving kid2 reason="retire", send leave to kid2`,
     ],
 })
 
@@ -288,18 +319,21 @@ testScripts({
   'keep-alive `room` notice: is not sent to a kid with waiting requests while its order is open': [
     { startKids: 2, maxKids: 2, lateAfter: 20 },
     `
-      1 says adopted 2; 2 says adopted 1; come: unwatch, order 2 x 1; 2 says waiting 1; pass 19;
-      kids: idle, ordered`,
+      kid1 sends adopted count=2; kid2 sends adopted count=1;
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      kid2 sends waiting count=1; advance 19ms; kidStates: idle, ordered`,
   ],
 })
 
 testScripts({
   'stop: idle connections get the whole drainGrace if the user has set it': [
     { startKids: 1, maxKids: 1, hasExplicitDrainGrace: true },
-    '1 says adopted 1; stop: unwatch; turn: leave 1, closeListener; pass 5000',
+    `
+      kid1 sends adopted count=1; gracefulStop: unwatch listener0;
+      turn: send leave to kid1, close listener0; advance 5000ms`,
   ],
   'reloadStep 0: does not close the idle connections of a kid that is not being replaced': [
     { startKids: 1, maxKids: 1, reloadStep: 0 },
-    '1 says adopted 1; pass 5000',
+    'kid1 sends adopted count=1; advance 5000ms',
   ],
 })

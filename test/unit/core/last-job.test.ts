@@ -8,121 +8,159 @@ const agingKid = { ...oneKid, maxAge: 60_000 }
 const parks = { sendsPressureNotices: true }
 
 /** Kid 1 runs its only job, and its successor is up. */
-const lastJobRuns = '1 takes; turn: watch, spawn 2; 2 says idle 1: up 2; turn'
+const lastJobRuns =
+  'kid1 acceptsNewClient; turn: watch listener0, spawn kid2; kid2 sends idle slots=1: up kid2; turn'
 /** The same with a connection that is parked before its first request. */
 const lastIsParked = `
-  come 1: unwatch, finish 1, order 1 x 1; 1 accepts 1; 1 says park 1 1;
-  turn: retire 1, watch, spawn 2`
+  connect 1 client + turn: unwatch listener0, send finishBeforeRecycling to kid1,
+    order kid1 to accept 1;
+  kid1 accepts 1; kid1 sends park seq=1 count=1;
+  turn: send retireIfIdle to kid1, watch listener0, spawn kid2`
 
 testScripts({
   'maxConnections: the last job has no deadline, and its kid drains when it is done': [
     freshKid,
     `
-      ${lastJobRuns}; pass 3600000; kids: busy, idle; 1 finishes: done 1 1;
-      turn: leaving 1 maxConnections, leave 1`,
+      ${lastJobRuns}; advance 3600000ms; kidStates: busy, idle;
+      kid1 finishesConnection: done kid1 count=1;
+      turn: leaving kid1 reason="maxConnections", send leave to kid1`,
   ],
   'maxConnections: the successor takes no job beyond maxKids': [
     freshKid,
     `
-      ${lastJobRuns}; come 1: unwatch; pass 100: overloadBegan; 1 finishes: done 1 1;
-      turn: leaving 1 maxConnections, leave 1, order 2 x 1`,
+      ${lastJobRuns}; connect 1 client + turn: unwatch listener0; advance 100ms: overloadBegan;
+      kid1 finishesConnection: done kid1 count=1;
+      turn: leaving kid1 reason="maxConnections", send leave to kid1, order kid2 to accept 1`,
   ],
   'maxConnections: the successor serves at once if maxKids has room': [
     { ...freshKid, maxKids: 2 },
-    `${lastJobRuns}; come 1: unwatch, order 2 x 1`,
+    `${lastJobRuns}; connect 1 client + turn: unwatch listener0, order kid2 to accept 1`,
   ],
   'maxConnections: the successor serves if the last job crashes its kid': [
     freshKid,
-    `${lastJobRuns}; come 1: unwatch; 1 dies: lost 1 and 0 of 1, gone 1; turn: order 2 x 1`,
+    `
+      ${lastJobRuns}; connect 1 client + turn: unwatch listener0;
+      kid1 dies: lost kid1 connections=1 unanswered=0, gone kid1; turn: order kid2 to accept 1`,
   ],
   'maxConnections: a kid with several slots drains at its limit': [
     { ...freshKid, slots: 2 },
-    'come 1: unwatch, order 1 x 1; 1 accepts 1: leaving 1 maxConnections, leave 1',
+    `
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
+      kid1 accepts 1: leaving kid1 reason="maxConnections", send leave to kid1`,
   ],
   'maxConnections: with leaveTimeout, the job has that long, and is signalled after half of it': [
     { ...freshKid, leaveTimeout: 10_000, hasExplicitLeaveTimeout: true },
     `
-      ${lastJobRuns}; pass 4999; pass 1: leaving 1 maxConnections, leave 1; come 1: unwatch;
-      pass 4999: overloadBegan; pass 1: kill 1 for stop timeout, order 2 x 1`,
+      ${lastJobRuns}; advance 4999ms;
+      advance 1ms: leaving kid1 reason="maxConnections", send leave to kid1;
+      connect 1 client + turn: unwatch listener0; advance 4999ms: overloadBegan;
+      advance 1ms: kill kid1 reason="stop timeout", order kid2 to accept 1`,
   ],
   'maxConnections: hangTimeout applies to the last job': [
     { ...freshKid, hangTimeout: 2_000 },
-    `up pings; ${lastJobRuns}; seconds 4 blocked 1: ping 1, kill 1 for hangs`,
+    `
+      kidsSupport pings; ${lastJobRuns};
+      advanceWithTicks 4000ms blockedKid=1: send ping to kid1, kill kid1 reason="hangs"`,
   ],
   'maxConnections: maxRss gives the last job a deadline': [
     freshKid,
-    `${lastJobRuns}; 1 fat; pass 1000: leaving 1 maxRss: 300 MB, leave 1`,
+    `
+      ${lastJobRuns}; kid1 exceedsMaxRss;
+      advance 1000ms: leaving kid1 reason="maxRss: 300 MB", send leave to kid1`,
   ],
   'maxConnections: a reload drains a kid that is on its last job': [
     freshKid,
     `
-      ${lastJobRuns}; reload; turn: spawn 3;
-      3 says idle 1: up 3, leaving 2 reload, leave 2, leaving 1 reload, leave 1, reloaded`,
+      ${lastJobRuns}; reload; turn: spawn kid3;
+      kid3 sends idle slots=1: up kid3, leaving kid2 reason="reload", send leave to kid2,
+        leaving kid1 reason="reload", send leave to kid1, reloaded`,
   ],
   'maxConnections: after a failed reload, the last job still has no deadline': [
     freshKid,
     `
-      ${lastJobRuns}; reload; turn: spawn 3; 3 dies: gone 3, reloadFailed 3; pass 60000;
-      1 finishes: done 1 1; turn: leaving 1 maxConnections, leave 1`,
+      ${lastJobRuns}; reload; turn: spawn kid3; kid3 dies: gone kid3, reloadFailed kid3;
+      advance 60000ms; kid1 finishesConnection: done kid1 count=1;
+      turn: leaving kid1 reason="maxConnections", send leave to kid1`,
   ],
   'maxConnections: a reload that sets leaveTimeout does not shorten the last job': [
     freshKid,
-    `${lastJobRuns}; pass 60000; reloadWithTimeout 16000; turn: spawn 3; pass 1000`,
+    `
+      ${lastJobRuns}; advance 60000ms; reloadWithLeaveTimeout 16000ms; turn: spawn kid3;
+      advance 1000ms`,
   ],
   'maxConnections: a stop serves the backlog with the successor': [
     freshKid,
     `
-      ${lastJobRuns}; come 1: unwatch; stop; turn; 1 finishes: done 1 1;
-      turn: leaving 1 maxConnections, leave 1, order 2 x 1`,
+      ${lastJobRuns}; connect 1 client + turn: unwatch listener0; gracefulStop; turn;
+      kid1 finishesConnection: done kid1 count=1;
+      turn: leaving kid1 reason="maxConnections", send leave to kid1, order kid2 to accept 1`,
   ],
   'maxConnections: a detached connection does not delay the drain': [
     freshKid,
-    `${lastJobRuns}; 1 says detach 1 1; turn: leaving 1 maxConnections, leave 1`,
+    `
+      ${lastJobRuns}; kid1 sends detach seq=1 count=1;
+      turn: leaving kid1 reason="maxConnections", send leave to kid1`,
   ],
   'maxConnections: a request that follows its connection is the last job': [
     { ...freshKid, ...parks },
     `
-      ${lastIsParked}; turn; 1 says resume 1 1; 2 says idle 1: up 2; pass 60000;
-      1 says park 1 1; turn: leaving 1 maxConnections, leave 1`,
+      ${lastIsParked}; turn; kid1 sends resume seq=1 count=1; kid2 sends idle slots=1: up kid2;
+      advance 60000ms; kid1 sends park seq=1 count=1;
+      turn: leaving kid1 reason="maxConnections", send leave to kid1`,
   ],
   'maxConnections: a kid whose parked connections are idle drains when it says so': [
     { ...freshKid, ...parks },
-    `${lastIsParked}; 1 says leaving retire: leaving 1 maxConnections, leave 1`,
+    `
+      ${lastIsParked};
+      kid1 sends leaving reason="retire": leaving kid1 reason="maxConnections", send leave to kid1`,
   ],
   'maxConnections: a silent client delays the drain by 2 s': [
     { ...freshKid, ...parks },
-    `${lastIsParked}; pass 1999; pass 1: leaving 1 maxConnections, leave 1`,
+    `
+      ${lastIsParked}; advance 1999ms;
+      advance 1ms: leaving kid1 reason="maxConnections", send leave to kid1`,
   ],
   'maxConnections: a reload is checked while all old kids are between jobs': [
     freshKid,
     `
-      1 takes; 1 finishes: done 1 1; turn: leaving 1 maxConnections, leave 1, watch, spawn 2;
-      check: canaryBegan`,
+      kid1 acceptsNewClient; kid1 finishesConnection: done kid1 count=1;
+      turn: leaving kid1 reason="maxConnections", send leave to kid1, watch listener0, spawn kid2;
+      reloadWithCheck: canaryBegan`,
   ],
   'maxAge: a busy kid is signalled, is reported once, and drains after its job': [
     agingKid,
     `
-      1 serves; pass 60000: spawn 2; 2 says idle 1: up 2, expire 1; pass 29999;
-      pass 1: overdue 1 30000; pass 20000; 1 finishes: done 1 1; turn: leaving 1 maxAge, leave 1`,
+      kid1 acceptsNewClient; turn: watch listener0; advance 60000ms: spawn kid2;
+      kid2 sends idle slots=1: up kid2, send maxAgeExpired to kid1; advance 29999ms;
+      advance 1ms: exceededMaxAge kid1 lasted=30000ms; advance 20000ms;
+      kid1 finishesConnection: done kid1 count=1;
+      turn: leaving kid1 reason="maxAge", send leave to kid1`,
   ],
   'maxAge: also reaches a kid that is on its last job for maxConnections': [
     { ...freshKid, maxAge: 60_000 },
-    `${lastJobRuns}; pass 60000: expire 1, spawn 3; 3 says idle 1: up 3, leaving 2 maxAge, leave 2`,
+    `
+      ${lastJobRuns}; advance 60000ms: send maxAgeExpired to kid1, spawn kid3;
+      kid3 sends idle slots=1: up kid3, leaving kid2 reason="maxAge", send leave to kid2`,
   ],
   'maxAge: with leaveTimeout, a busy kid drains at once': [
     { ...agingKid, hasExplicitLeaveTimeout: true },
-    '1 serves; pass 60000: spawn 2; 2 says idle 1: up 2, leaving 1 maxAge, leave 1',
+    `
+      kid1 acceptsNewClient; turn: watch listener0; advance 60000ms: spawn kid2;
+      kid2 sends idle slots=1: up kid2, leaving kid1 reason="maxAge", send leave to kid1`,
   ],
   'maxAge: with reloadStep 0, the successor starts after the job': [
     { ...agingKid, reloadStep: 0 },
     `
-      1 serves; pass 60000: expire 1; pass 20000; 1 finishes: done 1 1;
-      turn: leaving 1 maxAge, leave 1; 1 dies: gone 1; turn: spawn 2`,
+      kid1 acceptsNewClient; turn: watch listener0; advance 60000ms: send maxAgeExpired to kid1;
+      advance 20000ms; kid1 finishesConnection: done kid1 count=1;
+      turn: leaving kid1 reason="maxAge", send leave to kid1; kid1 dies: gone kid1;
+      turn: spawn kid2`,
   ],
   'maxAge: a kid that is starting does not age': [
     { ...oneKid, maxAge: 100 },
     `
-      pass 100: spawn 2; pass 5000; 2 says idle 1: up 2, leaving 1 maxAge, leave 1; 1 dies: gone 1;
-      pass 99; pass 1: spawn 3`,
+      advance 100ms: spawn kid2; advance 5000ms;
+      kid2 sends idle slots=1: up kid2, leaving kid1 reason="maxAge", send leave to kid1;
+      kid1 dies: gone kid1; advance 99ms; advance 1ms: spawn kid3`,
   ],
 })

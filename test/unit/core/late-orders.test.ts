@@ -6,49 +6,62 @@ testScripts({
   'late orders: each further delay doubles the number of other kids that are ordered': [
     { startKids: 9 },
     `
-      come 1: unwatch, order 9 x 1; pass 5: order 8 x 1; pass 5: order 7 x 1, order 6 x 1;
-      pass 5: order 5 x 1, order 4 x 1, order 3 x 1, order 2 x 1;
-      pass 5: order 1 x 1 (as far as there are kids)`,
+      connect 1 client + turn: unwatch listener0, order kid9 to accept 1;
+      advance 5ms: order kid8 to accept 1;
+      advance 5ms: order kid7 to accept 1, order kid6 to accept 1;
+      advance 5ms: order kid5 to accept 1, order kid4 to accept 1, order kid3 to accept 1,
+        order kid2 to accept 1;
+      advance 5ms: order kid1 to accept 1 (as far as there are kids)`,
   ],
   'late orders: one answer resets the number of extra orders to one': [
     { startKids: 9 },
     `
-      come 1: unwatch, order 9 x 1; pass 5: order 8 x 1; pass 5: order 7 x 1, order 6 x 1;
-      9 accepts 1; come 1; pass 5: order 5 x 1 (the next step begins with one again)`,
+      connect 1 client + turn: unwatch listener0, order kid9 to accept 1;
+      advance 5ms: order kid8 to accept 1;
+      advance 5ms: order kid7 to accept 1, order kid6 to accept 1; kid9 accepts 1;
+      connect 1 client + turn;
+      advance 5ms: order kid5 to accept 1 (the next step begins with one again)`,
   ],
   'late orders: a late kid is not ordered again until it has answered': [
     { startKids: 1, slots: 8, maxKids: 1 },
-    'come 1: unwatch, order 1 x 1; pass 5; come 3; 1 accepts 0; turn: order 1 x 4',
+    `
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; advance 5ms;
+      connect 3 clients + turn; kid1 accepts 0; turn: order kid1 to accept 4`,
   ],
   'late orders: a late answer of 0 is not a fault, and is counted as late': [
     { startKids: 2 },
     `
-      come 1: unwatch, order 2 x 1; pass 5: order 1 x 1; 1 accepts 1; 2 accepts 0;
-      count late empty accepted: 1, 1, 1; come 1: order 2 x 1;
-      kids: busy, ordered (and the kid is ordered like any other)`,
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      advance 5ms: order kid1 to accept 1; kid1 accepts 1; kid2 accepts 0;
+      counters: late=1, empty=1, accepted=1; connect 1 client + turn: order kid2 to accept 1;
+      kidStates: busy, ordered (and the kid is ordered like any other)`,
   ],
   'late orders: a late kid that accepts after all keeps its connection': [
     { startKids: 2 },
     `
-      come 1: unwatch, order 2 x 1; pass 5: order 1 x 1; 2 accepts 1; 1 accepts 0;
-      count late accepted empty: 1, 1, 1; turn: watch`,
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      advance 5ms: order kid1 to accept 1; kid2 accepts 1; kid1 accepts 0;
+      counters: late=1, accepted=1, empty=1; turn: watch listener0`,
   ],
   'late orders: a listener with an empty backlog is watched again while a late order is open': [
     { startKids: 2 },
     `
-      come 1: unwatch, order 2 x 1; pass 5: order 1 x 1; 1 accepts 1; turn: watch;
-      kids: busy, late`,
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      advance 5ms: order kid1 to accept 1; kid1 accepts 1; turn: watch listener0;
+      kidStates: busy, late`,
   ],
   'late orders: a kid that never answers is killed after acceptTimeout and replaced': [
     { startKids: 2, maxKids: 2 },
     `
-      come 1: unwatch, order 2 x 1; pass 5: order 1 x 1; 1 accepts 1;
-      pass 995: watch, kill 2 for accept timeout, spawn 3`,
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      advance 5ms: order kid1 to accept 1; kid1 accepts 1;
+      advance 995ms: watch listener0, kill kid2 reason="accept timeout", spawn kid3`,
   ],
   'late orders: if all kids are late, another is spawned within maxKids': [
     { startKids: 2, maxKids: 3 },
     `
-      come 1: unwatch, order 2 x 1; pass 5: order 1 x 1; pass 5: spawn 3; 3 says idle 1: up 3;
-      turn: order 3 x 1`,
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      advance 5ms: order kid1 to accept 1; advance 5ms: spawn kid3;
+      kid3 sends idle slots=1: up kid3; turn: order kid3 to accept 1`,
   ],
 })

@@ -177,7 +177,8 @@ testScripts({
   'memory: a canary waits until there is room for its kid': [
     { startKids: 1, maxKids: 1 },
     `
-      1 recycle; turn: spawn 2; memory 1; check 60000: canaryBegan; pass 5000; memory 9;
-      turn: spawn 3`,
+      kid1 recycleRequested; turn: spawn kid2; memoryReading kidsThatFit=1;
+      reloadWithCanary 60000ms: canaryBegan; advance 5000ms; memoryReading kidsThatFit=9;
+      turn: spawn kid3`,
   ],
 })

@@ -198,41 +198,56 @@ test('newest-first mode: a kid that reports a queue for an unknown listener is k
 })
 
 const pair = { startKids: 2, maxKids: 2 }
-const overloaded = '1 says overload on; turn: newestFirst, lifo 1, lifo 2'
+const overloaded =
+  'kid1 sends overload on; turn: newestFirstToggled, send lifo to kid1, send lifo to kid2'
 
 testScripts({
   'newest-first mode: ends when the overloaded kid is killed, which is not notified': [
     pair,
-    `${overloaded}; 1 kill: kill 1 for asked; turn: newestFirst, fifo 2, spawn 3`,
+    `
+      ${overloaded}; kid1 killRequested: kill kid1 reason="asked";
+      turn: newestFirstToggled, send fifo to kid2, spawn kid3`,
   ],
   'newest-first mode: a kid that has closed its pipe is not notified': [
     pair,
-    `${overloaded}; 2 hangup; 1 says overload off; turn: newestFirst, fifo 1, spawn 3`,
+    `
+      ${overloaded}; kid2 hangsUp; kid1 sends overload off;
+      turn: newestFirstToggled, send fifo to kid1, spawn kid3`,
   ],
   'newest-first mode: maxAge recycling waits until it ends, even if another deadline fires': [
     { ...pair, maxAge: 1_000 },
     `
-      ${overloaded}; pass 2000; come: unwatch, order 2 x 1; pass 5: order 1 x 1;
-      1 says overload off; turn: newestFirst, fifo 1, fifo 2, spawn 3`,
+      ${overloaded}; advance 2000ms;
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      advance 5ms: order kid1 to accept 1; kid1 sends overload off;
+      turn: newestFirstToggled, send fifo to kid1, send fifo to kid2, spawn kid3`,
   ],
   'newest-first mode: a queue that does not shrink gives a draining kid no more time': [
     { ...pair, leaveTimeout: 1_000 },
     `
-      1 says queued 2; 1 says leaving tired: leaving 1 tired; pass 999: spawn 3; 1 says queued 2;
-      1 says queued 3; pass 1: kill 1 for stop timeout`,
+      kid1 sends queued count=2; kid1 sends leaving reason="tired": leaving kid1 reason="tired";
+      advance 999ms: spawn kid3; kid1 sends queued count=2; kid1 sends queued count=3;
+      advance 1ms: kill kid1 reason="stop timeout"`,
   ],
   'newest-first mode: a kid that has closed its pipe gets no more time while its queue shrinks': [
     pair,
-    '1 says queued 2; 1 hangup; turn: spawn 3; pass 500; 1 says queued 1; pass 500: kill 1 for closed its pipe',
+    `
+      kid1 sends queued count=2; kid1 hangsUp; turn: spawn kid3; advance 500ms;
+      kid1 sends queued count=1; advance 500ms: kill kid1 reason="closed its pipe"`,
   ],
   'newest-first mode: shedAfter still applies to the backlog': [
     { ...pair, shedAfter: 100, backlog: 1 },
     `
-      ${overloaded}; 1 says queues 0; 2 says queues 0; 1 says adopted 1; 1 says queued 1;
-      come: unwatch; pass 100: overloadBegan, shedConnections 1`,
+      ${overloaded}; kid1 sends queues listener=0; kid2 sends queues listener=0;
+      kid1 sends adopted count=1; kid1 sends queued count=1;
+      connect 1 client + turn: unwatch listener0;
+      advance 100ms: overloadBegan, shedConnections count=1`,
   ],
   'newest-first mode: a queueing kid that runs out of descriptors keeps running': [
     pair,
-    `${overloaded}; 1 says queues 0; come: unwatch, order 1 x 64; 1 fails EMFILE: listenerBackoff EMFILE`,
+    `
+      ${overloaded}; kid1 sends queues listener=0;
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 64;
+      kid1 failsToAccept code=EMFILE: listenerBackoff code=EMFILE`,
   ],
 })

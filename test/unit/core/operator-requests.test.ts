@@ -6,18 +6,22 @@ testScripts({
   'ctl recycle: the kid drains only when its successor is up': [
     { startKids: 2, maxKids: 2, minKids: 2 },
     `
-      1 recycle; turn: spawn 3; kids: idle, idle, pending (it serves until then);
-      3 says idle 1: up 3, leaving 1 asked, leave 1; 1 dies: gone 1;
-      1 recycle (it has gone meanwhile)`,
+      kid1 recycleRequested; turn: spawn kid3;
+      kidStates: idle, idle, pending (it serves until then);
+      kid3 sends idle slots=1: up kid3, leaving kid1 reason="asked", send leave to kid1;
+      kid1 dies: gone kid1; kid1 recycleRequested (it has gone meanwhile)`,
   ],
   'ctl kill: the kid is killed immediately, only once, and replaced': [
     { startKids: 2, maxKids: 2, minKids: 2 },
     `
-      2 takes; 2 kill: kill 2 for asked; 2 kill; 2 dies: lost 1 and 0 of 2, gone 2;
-      turn: watch, spawn 3; 2 kill (it has gone meanwhile)`,
+      kid2 acceptsNewClient; kid2 killRequested: kill kid2 reason="asked"; kid2 killRequested;
+      kid2 dies: lost kid2 connections=1 unanswered=0, gone kid2; turn: watch listener0, spawn kid3;
+      kid2 killRequested (it has gone meanwhile)`,
   ],
   'shedConnections: waiting connections are shed, unless the listener is closed': [
     {},
-    'shedConnections 5: shedConnections 5; stop: unwatch; turn: leave 1, leave 2, closeListener; shedConnections 5',
+    `
+      operatorSheds count=5: shedConnections count=5; gracefulStop: unwatch listener0;
+      turn: send leave to kid1, send leave to kid2, close listener0; operatorSheds count=5`,
   ],
 })

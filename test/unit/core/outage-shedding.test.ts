@@ -7,87 +7,112 @@ const onDemand = { ...server, minKids: 0 }
 const abrupt = { ...server, overload: 'abrupt' } as const
 
 /** The only kid has died, its successor has failed to start, and kid 3 is starting. */
-const failedStart = '1 dies: gone 1; turn: spawn 2; 2 dies: gone 2; turn: spawn 3'
+const failedStart = 'kid1 dies: gone kid1; turn: spawn kid2; kid2 dies: gone kid2; turn: spawn kid3'
 /** Four more starts have failed, so no kid is spawned for a second. */
 const backoff = `
-  3 dies: gone 3; turn: spawn 4; 4 dies: gone 4; turn: spawn 5; 5 dies: gone 5; turn: spawn 6;
-  6 dies: gone 6, spawnBackoff 1000`
+  kid3 dies: gone kid3; turn: spawn kid4; kid4 dies: gone kid4; turn: spawn kid5;
+  kid5 dies: gone kid5; turn: spawn kid6; kid6 dies: gone kid6, spawnBackoff 1000ms`
 /** The same as `failedStart`, for a client that is shed after 10 s. */
 const failedOnDemand = `
-  1 dies: gone 1; come 1: unwatch, spawn 2; 2 dies: gone 2; turn: spawn 3;
-  pass 10000: shedConnections 1`
+  kid1 dies: gone kid1; connect 1 client + turn: unwatch listener0, spawn kid2;
+  kid2 dies: gone kid2; turn: spawn kid3; advance 10000ms: shedConnections count=1`
 /** A unit has lost its only worker, and has forked kid 3, which has loaded. */
 const reforked = `
-  ${unitIsUp}; 2 exits crashed: gone 2; 1 forks: spawn 3; turn; 3 says idle 1 pings: up 3`
-const nextClient = '1 forks: spawn 4; pass 10000; come 1: unwatch'
+  ${unitIsUp}; kid2 exitsAsWorker crashed: gone kid2; kid1 forksWorker: spawn kid3; turn;
+  kid3 sends idle slots=1 supports=pings: up kid3`
+const failAndShed = `
+  kidN dies: gone kidN; connect 1 client + turn: spawn kidN+1, shedConnections count=1;
+  parentHasShed count=1: shed count=1`
+const nextClient =
+  'kid1 forksWorker: spawn kid4; advance 10000ms; connect 1 client + turn: unwatch listener0'
 
 testScripts({
   'outage: the parent wakes up after 10 s, and sheds at most 64 connections per turn': [
     server,
     `
-      ${failedStart}; come 70: unwatch; due: 10000; pass 10000: shedConnections 64;
-      shed 64: shed 64; turn: shedConnections 6; shed 6: shed 6; turn: watch`,
+      ${failedStart}; connect 70 clients + turn: unwatch listener0; nextTurnIn: 10000ms;
+      advance 10000ms: shedConnections count=64; parentHasShed count=64: shed count=64;
+      turn: shedConnections count=6; parentHasShed count=6: shed count=6; turn: watch listener0`,
   ],
   'outage: an abrupt overload sheds before the 10 s are over': [
     abrupt,
-    `${failedStart}; ${backoff}; come 1: unwatch, overloadBegan, shedConnections 1`,
+    `
+      ${failedStart}; ${backoff};
+      connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1`,
   ],
   'outage: an abrupt overload does not shed the same connection again': [
     abrupt,
     `
-      ${failedStart}; pass 10000; ${forKids(3, 6, 'N dies: gone N; turn: spawn M')};
-      7 dies: gone 7, spawnBackoff 1000; come 1: unwatch, overloadBegan, shedConnections 1`,
+      ${failedStart}; advance 10000ms; ${forKids(3, 6, 'kidN dies: gone kidN; turn: spawn kidN+1')};
+      kid7 dies: gone kid7, spawnBackoff 1000ms;
+      connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1`,
   ],
   'outage: shedAfter applies in its place': [
     { ...server, shedAfter: 500 },
-    `${failedStart}; ${backoff}; come 1: unwatch; pass 500: overloadBegan, shedConnections 1`,
+    `
+      ${failedStart}; ${backoff}; connect 1 client + turn: unwatch listener0;
+      advance 500ms: overloadBegan, shedConnections count=1`,
   ],
   'outage: an abrupt overload still sheds during an upgrade': [
     abrupt,
-    `${failedStart}; ${backoff}; upgrading; come 1: unwatch, overloadBegan, shedConnections 1`,
+    `
+      ${failedStart}; ${backoff}; upgradeBegins;
+      connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1`,
   ],
   'outage: a kid that crashes after it was up is no failed start': [
     server,
-    '1 hangup; turn: spawn 2; 1 dies: gone 1; come 1: unwatch; pass 20000',
+    `
+      kid1 hangsUp; turn: spawn kid2; kid1 dies: gone kid1;
+      connect 1 client + turn: unwatch listener0; advance 20000ms`,
   ],
   'outage: lasts while the kid of an on-demand pool is starting, even without a client': [
     onDemand,
-    `${failedOnDemand}; shed 1: shed 1; turn: watch; come 1: unwatch, shedConnections 1`,
+    `
+      ${failedOnDemand}; parentHasShed count=1: shed count=1; turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, shedConnections count=1`,
   ],
   'outage: lasts while an on-demand pool backs off, and ends with the backoff': [
     onDemand,
     `
-      ${failedOnDemand}; shed 1: shed 1;
-      ${forKids(3, 6, 'N dies: gone N; come 1: spawn M, shedConnections 1; shed 1: shed 1')};
-      7 dies: gone 7, spawnBackoff 1000; turn: watch; come 1: unwatch, shedConnections 1;
-      shed 1: shed 1; pass 1000: watch; come 1: unwatch, spawn 8`,
+      ${failedOnDemand}; parentHasShed count=1: shed count=1;
+      ${forKids(3, 6, failAndShed)};
+      kid7 dies: gone kid7, spawnBackoff 1000ms; turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, shedConnections count=1;
+      parentHasShed count=1: shed count=1; advance 1000ms: watch listener0;
+      connect 1 client + turn: unwatch listener0, spawn kid8`,
   ],
   'outage: lasts while an empty pool waits for the minimum spawn interval': [
     { ...server, minSpawnIntervalMs: 20_000 },
-    '1 dies: gone 1; turn; pass 20000: spawn 2; 2 dies: gone 2; turn; come 1: unwatch, shedConnections 1',
+    `
+      kid1 dies: gone kid1; turn; advance 20000ms: spawn kid2; kid2 dies: gone kid2; turn;
+      connect 1 client + turn: unwatch listener0, shedConnections count=1`,
   ],
   'outage: lasts while the client of an on-demand pool waits for the minimum spawn interval': [
     { ...onDemand, minSpawnIntervalMs: 20_000 },
     `
-      1 dies: gone 1; come 1: unwatch; pass 20000: overloadBegan, spawn 2; 2 dies: gone 2;
-      turn: shedConnections 1`,
+      kid1 dies: gone kid1; connect 1 client + turn: unwatch listener0;
+      advance 20000ms: overloadBegan, spawn kid2; kid2 dies: gone kid2;
+      turn: shedConnections count=1`,
   ],
   'outage: a cluster worker that crashes before it listens is a failed start': [
     forking,
-    `${reforked}; 3 exits crashed: gone 3; ${nextClient}, shedConnections 1`,
+    `${reforked}; kid3 exitsAsWorker crashed: gone kid3; ${nextClient}, shedConnections count=1`,
   ],
   'outage: a cluster worker that exits with 0 before it listens is no failed start': [
     forking,
-    `${reforked}; 3 dies with 0: gone 3; ${nextClient}`,
+    `${reforked}; kid3 dies exitCode=0: gone kid3; ${nextClient}`,
   ],
   'outage: a cluster worker that crashes while it listens is no failed start': [
     forking,
-    `${unitIsUp}; 2 hangup; 1 forks: spawn 3; turn; 2 dies: gone 2; ${nextClient}`,
+    `
+      ${unitIsUp}; kid2 hangsUp; kid1 forksWorker: spawn kid3; turn; kid2 dies: gone kid2;
+      ${nextClient}`,
   ],
   'outage: a cluster worker that has served and closed its server is no failed start': [
     forking,
     `
-      ${unitIsUp}; 2 serves; 2 finishes: done 2 1; 1 forks: spawn 3; 2 closes; turn;
-      2 dies: gone 2; ${nextClient}`,
+      ${unitIsUp}; kid2 acceptsNewClient; turn: watch listener0;
+      kid2 finishesConnection: done kid2 count=1; kid1 forksWorker: spawn kid3;
+      kid2 stopsServing listener0; turn; kid2 dies: gone kid2; ${nextClient}`,
   ],
 })

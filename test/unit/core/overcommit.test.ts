@@ -35,39 +35,54 @@ testScripts({
   'overcommit: if no slot is free, each kid gets one more connection at a time': [
     { slots: 2 },
     `
-      up next clients pings more; come 4: unwatch, order 2 x 2, order 1 x 2; 1 accepts 2;
-      2 accepts 2; turn: watch; kids: busy, busy; come 9: unwatch, order 2 x 1, order 1 x 1;
-      2 accepts 1; turn: order 2 x 1, spawn 3 (and the next as soon as it has answered);
-      2 accepts 1; 1 accepts 1;
-      turn: order 1 x 1, order 2 x 1 (the one that holds less comes first)`,
+      kidsSupport standingOrders clientReports pings extraConnections;
+      connect 4 clients + turn: unwatch listener0, order kid2 to accept 2, order kid1 to accept 2;
+      kid1 accepts 2; kid2 accepts 2; turn: watch listener0; kidStates: busy, busy;
+      connect 9 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
+      kid2 accepts 1;
+      turn: order kid2 to accept 1, spawn kid3 (and the next as soon as it has answered);
+      kid2 accepts 1; kid1 accepts 1;
+      turn: order kid1 to accept 1, order kid2 to accept 1 (the one that holds less comes first)`,
   ],
   'overcommit: a kid with a free slot is preferred': [
     { slots: 2 },
     `
-      up next clients pings more; come 4: unwatch, order 2 x 2, order 1 x 2; 1 accepts 2;
-      2 accepts 2; turn: watch; 1 finishes: done 1 1; come 3: unwatch, order 1 x 1;
-      1 accepts 1; turn: order 1 x 1, order 2 x 1`,
+      kidsSupport standingOrders clientReports pings extraConnections;
+      connect 4 clients + turn: unwatch listener0, order kid2 to accept 2, order kid1 to accept 2;
+      kid1 accepts 2; kid2 accepts 2; turn: watch listener0;
+      kid1 finishesConnection: done kid1 count=1;
+      connect 3 clients + turn: unwatch listener0, order kid1 to accept 1; kid1 accepts 1;
+      turn: order kid1 to accept 1, order kid2 to accept 1`,
   ],
   'overcommit: a CPU-bound kid gets no more connections, and the others do': [
     { slots: 2 },
     `
-      up next clients pings more; come 4: unwatch, order 2 x 2, order 1 x 2; 1 accepts 2;
-      2 accepts 2; turn: watch; come 1: unwatch, order 2 x 1;
-      pass 6: order 1 x 1 (its order is late); 1 accepts 1; come 1: order 1 x 1, spawn 3;
-      1 accepts 1; come 1: order 1 x 1; 1 accepts 1; come 1: order 1 x 1; 1 accepts 1`,
+      kidsSupport standingOrders clientReports pings extraConnections;
+      connect 4 clients + turn: unwatch listener0, order kid2 to accept 2, order kid1 to accept 2;
+      kid1 accepts 2; kid2 accepts 2; turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      advance 6ms: order kid1 to accept 1 (its order is late); kid1 accepts 1;
+      connect 1 client + turn: order kid1 to accept 1, spawn kid3; kid1 accepts 1;
+      connect 1 client + turn: order kid1 to accept 1; kid1 accepts 1;
+      connect 1 client + turn: order kid1 to accept 1; kid1 accepts 1`,
   ],
   'overcommit: resumed connections may exceed the slots': [
     { slots: 2, minKids: 0, maxKids: 3 },
     `
-      up next clients pings more; come 4: unwatch, order 2 x 2, order 1 x 2; 1 accepts 2;
-      2 accepts 2; turn: watch; 1 says park 2 2; come 2: unwatch, order 1 x 2; 1 accepts 2;
-      1 says resume 2 2; turn: watch, spawn 3`,
+      kidsSupport standingOrders clientReports pings extraConnections;
+      connect 4 clients + turn: unwatch listener0, order kid2 to accept 2, order kid1 to accept 2;
+      kid1 accepts 2; kid2 accepts 2; turn: watch listener0; kid1 sends park seq=2 count=2;
+      connect 2 clients + turn: unwatch listener0, order kid1 to accept 2; kid1 accepts 2;
+      kid1 sends resume seq=2 count=2; turn: watch listener0, spawn kid3`,
   ],
   'overcommit: on EMFILE the kid keeps its clients, and the listener backs off': [
     { slots: 2 },
     `
-      up next clients pings more; come 4: unwatch, order 2 x 2, order 1 x 2; 1 accepts 2;
-      2 accepts 2; turn: watch; come 1: unwatch, order 2 x 1;
-      2 fails EMFILE: listenerBackoff EMFILE; kids: busy, busy; pass 50; pass 51: order 1 x 1`,
+      kidsSupport standingOrders clientReports pings extraConnections;
+      connect 4 clients + turn: unwatch listener0, order kid2 to accept 2, order kid1 to accept 2;
+      kid1 accepts 2; kid2 accepts 2; turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      kid2 failsToAccept code=EMFILE: listenerBackoff code=EMFILE; kidStates: busy, busy;
+      advance 50ms; advance 51ms: order kid1 to accept 1`,
   ],
 })

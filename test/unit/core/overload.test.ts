@@ -109,91 +109,123 @@ testScripts({
   "abrupt overload: a late kid's free slot saves one connection of all listeners together": [
     { startKids: 1, maxKids: 1, overload: 'abrupt', isBacklogLengthKnown: [true, true] },
     `
-      come 1: unwatch, order 1 x 1; pass 100; arrive 1;
-      come 2 of 1: unwatch 1, overloadBegan, shedConnections 2, shedConnections 1 1`,
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; advance 100ms;
+      connect 1 client;
+      connect 2 clients to listener1 + turn: unwatch listener1, overloadBegan,
+        shedConnections count=2, shedConnections listener1 count=1`,
   ],
   'overload: is reported once, after 100 ms': [
     { startKids: 1, maxKids: 1 },
     `
-      1 serves; come 1: unwatch; 1 says label 1 GET /slow; pass 99; pass 1: overloadBegan;
-      pass 10000 (once)`,
+      kid1 acceptsNewClient; turn: watch listener0; connect 1 client + turn: unwatch listener0;
+      kid1 sends label seq=1 text="GET /slow"; advance 99ms; advance 1ms: overloadBegan;
+      advance 10000ms (once)`,
   ],
   '`pressure` notice: is sent immediately, once per overload period': [
     { startKids: 2, maxKids: 2, slots: 2, sendsPressureNotices: true },
     `
-      come 4: unwatch, order 2 x 2, order 1 x 2; 1 accepts 2; 2 accepts 2; turn: watch;
-      come 1: unwatch, pressure 1, pressure 2; pass 1000: overloadBegan (once);
-      2 finishes: done 2 1; turn: order 2 x 1; 2 accepts 1; turn: watch; pass 1;
-      come 1: unwatch, pressure 1, pressure 2 (and again when it comes back);
-      1 finishes: done 1 1; turn: order 1 x 1; 1 accepts 1; turn: watch;
-      come 1: unwatch (but not within a moment); pass 10: pressure 1, pressure 2`,
+      connect 4 clients + turn: unwatch listener0, order kid2 to accept 2, order kid1 to accept 2;
+      kid1 accepts 2; kid2 accepts 2; turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, send slotPressure to kid1,
+        send slotPressure to kid2;
+      advance 1000ms: overloadBegan (once); kid2 finishesConnection: done kid2 count=1;
+      turn: order kid2 to accept 1; kid2 accepts 1; turn: watch listener0; advance 1ms;
+      connect 1 client + turn: unwatch listener0, send slotPressure to kid1,
+        send slotPressure to kid2 (and again when it comes back);
+      kid1 finishesConnection: done kid1 count=1; turn: order kid1 to accept 1; kid1 accepts 1;
+      turn: watch listener0; connect 1 client + turn: unwatch listener0 (but not within a moment);
+      advance 10ms: send slotPressure to kid1, send slotPressure to kid2`,
   ],
   '`pressure` notice: is not sent to kids that cannot park connections': [
     { startKids: 1, maxKids: 1 },
-    '1 serves; come 1: unwatch; pass 1000: overloadBegan',
+    `
+      kid1 acceptsNewClient; turn: watch listener0; connect 1 client + turn: unwatch listener0;
+      advance 1000ms: overloadBegan`,
   ],
   'overload: one shorter than 100 ms is not reported': [
     { startKids: 1, maxKids: 1 },
     `
-      1 serves; come 1: unwatch; pass 99; 1 finishes: done 1 1; turn: order 1 x 1; 1 accepts 1;
-      pass 5000: watch`,
+      kid1 acceptsNewClient; turn: watch listener0; connect 1 client + turn: unwatch listener0;
+      advance 99ms; kid1 finishesConnection: done kid1 count=1; turn: order kid1 to accept 1;
+      kid1 accepts 1; advance 5000ms: watch listener0`,
   ],
   'overload: ends after a second without unserved connections': [
     { startKids: 1, maxKids: 1 },
     `
-      1 serves; come 1: unwatch; pass 100: overloadBegan; 1 finishes: done 1 1; turn: order 1 x 1;
-      1 accepts 1; pass 999: watch; pass 1: overloadEnded 100`,
+      kid1 acceptsNewClient; turn: watch listener0; connect 1 client + turn: unwatch listener0;
+      advance 100ms: overloadBegan; kid1 finishesConnection: done kid1 count=1;
+      turn: order kid1 to accept 1; kid1 accepts 1; advance 999ms: watch listener0;
+      advance 1ms: overloadEnded lasted=100ms`,
   ],
   'overload: does not end while all slots are taken, even if the backlog was shed': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
     `
-      1 takes; come 1: overloadBegan, shedConnections 1; shed 1: shed 1; turn: watch; pass 10000;
-      1 finishes: done 1 1; turn: overloadEnded 0 (but once one is free)`,
+      kid1 acceptsNewClient; connect 1 client + turn: overloadBegan, shedConnections count=1;
+      parentHasShed count=1: shed count=1; turn: watch listener0; advance 10000ms;
+      kid1 finishesConnection: done kid1 count=1;
+      turn: overloadEnded lasted=0ms (but once one is free)`,
   ],
   'overload: is reported when all five kids hold a connection and another one waits': [
     { startKids: 5, maxKids: 5 },
     `
-      come 1: unwatch, order 5 x 1; pass 1; 5 accepts 1; pass 1: watch;
-      come 1: unwatch, order 4 x 1; pass 1; 4 accepts 1; pass 1: watch;
-      come 1: unwatch, order 3 x 1; pass 1; 3 accepts 1; pass 1: watch;
-      come 1: unwatch, order 2 x 1; pass 1; 2 accepts 1; pass 1: watch;
-      come 1: unwatch, order 1 x 1; pass 1; 1 accepts 1; pass 1: watch; come 1: unwatch;
-      pass 100: overloadBegan`,
+      connect 1 client + turn: unwatch listener0, order kid5 to accept 1; advance 1ms;
+      kid5 accepts 1; advance 1ms: watch listener0;
+      connect 1 client + turn: unwatch listener0, order kid4 to accept 1; advance 1ms;
+      kid4 accepts 1; advance 1ms: watch listener0;
+      connect 1 client + turn: unwatch listener0, order kid3 to accept 1; advance 1ms;
+      kid3 accepts 1; advance 1ms: watch listener0;
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1; advance 1ms;
+      kid2 accepts 1; advance 1ms: watch listener0;
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; advance 1ms;
+      kid1 accepts 1; advance 1ms: watch listener0; connect 1 client + turn: unwatch listener0;
+      advance 100ms: overloadBegan`,
   ],
   'abrupt overload: is reported immediately, and sheds exactly the waiting connections': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
-    '1 serves; come 5: unwatch, overloadBegan, shedConnections 5; shed 5: shed 5; turn: watch',
+    `
+      kid1 acceptsNewClient; turn: watch listener0;
+      connect 5 clients + turn: unwatch listener0, overloadBegan, shedConnections count=5;
+      parentHasShed count=5: shed count=5; turn: watch listener0`,
   ],
   'abrupt overload: backs off if the backlog looks non-empty but nothing can be shed': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
     `
-      1 serves; come 5: unwatch, overloadBegan, shedConnections 5; shed 0; turn; pass 1: shedConnections 5;
-      turn: shedConnections 5 (it tries a millisecond later)`,
+      kid1 acceptsNewClient; turn: watch listener0;
+      connect 5 clients + turn: unwatch listener0, overloadBegan, shedConnections count=5;
+      parentHasShed count=0; turn; advance 1ms: shedConnections count=5;
+      turn: shedConnections count=5 (it tries a millisecond later)`,
   ],
   'abrupt overload: sheds a bounded batch per turn, and schedules another turn': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
     `
-      1 serves; come 74: unwatch, overloadBegan, shedConnections 64; shed 64: shed 64; turn: shedConnections 10;
-      shed 10: shed 10`,
+      kid1 acceptsNewClient; turn: watch listener0;
+      connect 74 clients + turn: unwatch listener0, overloadBegan, shedConnections count=64;
+      parentHasShed count=64: shed count=64; turn: shedConnections count=10;
+      parentHasShed count=10: shed count=10`,
   ],
   'abrupt overload: sheds nothing while a kid is idle, ordered, starting or can be spawned': [
     { startKids: 1, maxKids: 2, overload: 'abrupt' },
     `
-      begin; turn: watch, spawn 1; come 9: unwatch; kids: pending; 1 says idle 1: up 1;
-      come 9: order 1 x 1; 1 accepts 1; turn: spawn 2; turn (pending); 2 says idle 1: up 2;
-      turn: order 2 x 1; 2 accepts 1; turn: overloadBegan, shedConnections 16`,
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      connect 9 clients + turn: unwatch listener0; kidStates: pending;
+      kid1 sends idle slots=1: up kid1; connect 9 clients + turn: order kid1 to accept 1;
+      kid1 accepts 1; turn: spawn kid2; turn (pending); kid2 sends idle slots=1: up kid2;
+      turn: order kid2 to accept 1; kid2 accepts 1; turn: overloadBegan, shedConnections count=16`,
   ],
   'abrupt overload: spares as many waiting connections as late kids have free slots': [
     { startKids: 1, maxKids: 1, slots: 4, overload: 'abrupt' },
     `
-      come 1: unwatch, order 1 x 1; pass 5; come 3 (four wait and four slots are there);
-      come 2: overloadBegan, shedConnections 2`,
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; advance 5ms;
+      connect 3 clients + turn (four wait and four slots are there);
+      connect 2 clients + turn: overloadBegan, shedConnections count=2`,
   ],
   'abrupt overload: EMFILE while shedding makes the listener back off': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
     `
-      1 serves; come 5: unwatch, overloadBegan, shedConnections 5;
-      shed 2 EMFILE: shed 2, listenerBackoff EMFILE; pass 99; pass 1: shedConnections 3`,
+      kid1 acceptsNewClient; turn: watch listener0;
+      connect 5 clients + turn: unwatch listener0, overloadBegan, shedConnections count=5;
+      parentHasShed count=2 code=EMFILE: shed count=2, listenerBackoff code=EMFILE; advance 99ms;
+      advance 1ms: shedConnections count=3`,
   ],
 })
 
@@ -201,8 +233,10 @@ testScripts({
   '`pressure` notice: goes only to living kids with connections': [
     { startKids: 3, maxKids: 3, sendsPressureNotices: true, lateAfter: Number.POSITIVE_INFINITY },
     `
-      1 says leaving tired: leaving 1 tired; 2 says adopted 1; 2 kill: kill 2 for asked;
-      resize -1: resized 2; resize -1: resized 1; come 2: unwatch, order 3 x 1; 3 accepts 1;
-      turn: pressure 3`,
+      kid1 sends leaving reason="tired": leaving kid1 reason="tired"; kid2 sends adopted count=1;
+      kid2 killRequested: kill kid2 reason="asked"; resize by=-1: resized maxKids=2;
+      resize by=-1: resized maxKids=1;
+      connect 2 clients + turn: unwatch listener0, order kid3 to accept 1; kid3 accepts 1;
+      turn: send slotPressure to kid3`,
   ],
 })

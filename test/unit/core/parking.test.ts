@@ -74,118 +74,162 @@ testScripts({
   'parked connection: frees its slot immediately, but still counts as held': [
     { startKids: 1, maxKids: 1 },
     `
-      1 parks 1; kids: idle; count accepted done lost: 1, 0, 0; kids: idle;
-      come 1: unwatch, order 1 x 1 (and others are served)`,
+      kid1 acceptsAndParksNewClient seq=1; kidStates: idle; counters: accepted=1, done=0, lost=0;
+      kidStates: idle;
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1 (and others are served)`,
   ],
   "resumed connection: if it takes a kid's last slot, the kid becomes busy and gets no order": [
     { startKids: 1, maxKids: 1 },
-    '1 parks 1; 1 says resume 1 1; kids: busy; come 1: unwatch; 1 says park 1 1; turn: order 1 x 1',
+    `
+      kid1 acceptsAndParksNewClient seq=1; kid1 sends resume seq=1 count=1; kidStates: busy;
+      connect 1 client + turn: unwatch listener0; kid1 sends park seq=1 count=1;
+      turn: order kid1 to accept 1`,
   ],
   'resumed connection: a kid with another free slot stays idle': [
     { startKids: 1, maxKids: 1, slots: 2 },
     `
-      1 parks 1; 1 parks 2; 1 says resume 2 1; kids: idle;
-      come 2: unwatch, order 1 x 1 (for the slot that is left)`,
+      kid1 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2;
+      kid1 sends resume seq=2 count=1; kidStates: idle;
+      connect 2 clients + turn: unwatch listener0, order kid1 to accept 1
+        (for the slot that is left)`,
   ],
   "resumed connection: exceeding the kid's slots is a protocol violation": [
     { startKids: 1, maxKids: 1 },
-    '1 parks 1; 1 parks 2; 1 says resume 1 1; 1 says resume 2 1: kill 1 for protocol',
+    `
+      kid1 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2;
+      kid1 sends resume seq=1 count=1;
+      kid1 sends resume seq=2 count=1: kill kid1 reason="protocol"`,
   ],
   'resumed connection: if it takes the slot of an open order, accepting nothing is not a fault': [
     { startKids: 1, maxKids: 1 },
     `
-      1 parks 1; come 1: unwatch, order 1 x 1; 1 says resume 1 1; kids: ordered; 1 accepts 0;
-      kids: busy; count empty late: 1, 0; turn (no backoff, no other order); 1 says park 1 1;
-      turn: order 1 x 1 (and it is asked again in the same step); 1 accepts 1;
-      count accepted empty: 2, 1`,
+      kid1 acceptsAndParksNewClient seq=1;
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
+      kid1 sends resume seq=1 count=1; kidStates: ordered; kid1 accepts 0; kidStates: busy;
+      counters: empty=1, late=0; turn (no backoff, no other order); kid1 sends park seq=1 count=1;
+      turn: order kid1 to accept 1 (and it is asked again in the same step); kid1 accepts 1;
+      counters: accepted=2, empty=1`,
   ],
   'resumed connection: if it takes the slot of an open order, the next free kid is ordered': [
     { startKids: 2, maxKids: 2 },
     `
-      2 parks 1; come 2: unwatch, order 1 x 1, order 2 x 1; 2 says resume 1 1; 1 accepts 1;
-      2 accepts 0; turn; 1 finishes: done 1 1; turn: order 1 x 1`,
+      kid2 acceptsAndParksNewClient seq=1;
+      connect 2 clients + turn: unwatch listener0, order kid1 to accept 1, order kid2 to accept 1;
+      kid2 sends resume seq=1 count=1; kid1 accepts 1; kid2 accepts 0; turn;
+      kid1 finishesConnection: done kid1 count=1; turn: order kid1 to accept 1`,
   ],
   'resumed connection: does not excuse a kid that accepts nothing while a slot is still free': [
     { startKids: 1, maxKids: 1, slots: 2 },
-    '1 parks 1; come 1: unwatch, order 1 x 1; 1 says resume 1 1; 1 accepts 0; turn',
+    `
+      kid1 acceptsAndParksNewClient seq=1;
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
+      kid1 sends resume seq=1 count=1; kid1 accepts 0; turn`,
   ],
   'resumed connection: if it takes the slot of a late order, accepting nothing is not a fault': [
     { startKids: 1, maxKids: 1 },
     `
-      1 parks 1; come 1: unwatch, order 1 x 1; pass 5; 1 says resume 1 1; kids: late; 1 accepts 0;
-      kids: busy; count empty late: 1, 1; 1 says done 1 1: done 1 1; turn: order 1 x 1`,
+      kid1 acceptsAndParksNewClient seq=1;
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; advance 5ms;
+      kid1 sends resume seq=1 count=1; kidStates: late; kid1 accepts 0; kidStates: busy;
+      counters: empty=1, late=1; kid1 sends done seq=1 count=1: done kid1 count=1;
+      turn: order kid1 to accept 1`,
   ],
   'resumed connection: if it is parked again, the kid may still accept for its open order': [
     { startKids: 1, maxKids: 1 },
     `
-      1 parks 1; come 1: unwatch, order 1 x 1; 1 says resume 1 1; 1 says park 1 1; kids: ordered;
-      1 accepts 1; kids: busy`,
+      kid1 acceptsAndParksNewClient seq=1;
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
+      kid1 sends resume seq=1 count=1; kid1 sends park seq=1 count=1; kidStates: ordered;
+      kid1 accepts 1; kidStates: busy`,
   ],
   'resumed connection: accepting more than the remaining free slots is a protocol violation': [
     { startKids: 1, maxKids: 1 },
     `
-      1 parks 1; come 1: unwatch, order 1 x 1; 1 says resume 1 1;
-      1 says accepted 2 1: kill 1 for protocol`,
+      kid1 acceptsAndParksNewClient seq=1;
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
+      kid1 sends resume seq=1 count=1;
+      kid1 sends accepted seq=2 count=1: kill kid1 reason="protocol"`,
   ],
   'connectionTimeout: restarts each time that a parked connection is resumed': [
     { startKids: 1, maxKids: 1, connectionTimeout: 2000 },
     `
-      1 parks 1; pass 60000 (what is parked may take its time); 1 says resume 1 1; pass 1999;
-      1 says park 1 1; 1 says resume 1 1; pass 1999;
-      pass 1: kill 1 for connection timeout, spawn 2`,
+      kid1 acceptsAndParksNewClient seq=1; advance 60000ms (what is parked may take its time);
+      kid1 sends resume seq=1 count=1; advance 1999ms; kid1 sends park seq=1 count=1;
+      kid1 sends resume seq=1 count=1; advance 1999ms;
+      advance 1ms: kill kid1 reason="connection timeout", spawn kid2`,
   ],
   "connectionTimeout: of one order's connections, the oldest is assumed to end first": [
     { startKids: 1, maxKids: 1, slots: 2, connectionTimeout: 2000 },
     `
-      come 2: unwatch, order 1 x 2; 1 accepts 2; 1 says park 1 2; 1 says resume 1 1;
-      pass 1000: watch; 1 says resume 1 1; 1 says park 1 1 (the younger one is left);
-      pass 2999 (so no limit comes too early); pass 1: kill 1 for connection timeout, spawn 2`,
+      connect 2 clients + turn: unwatch listener0, order kid1 to accept 2; kid1 accepts 2;
+      kid1 sends park seq=1 count=2; kid1 sends resume seq=1 count=1;
+      advance 1000ms: watch listener0; kid1 sends resume seq=1 count=1;
+      kid1 sends park seq=1 count=1 (the younger one is left);
+      advance 2999ms (so no limit comes too early);
+      advance 1ms: kill kid1 reason="connection timeout", spawn kid2`,
   ],
   'status `done`: one line can end several resumed connections of the same order': [
     { startKids: 1, maxKids: 1, slots: 3 },
     `
-      come 3: unwatch, order 1 x 3; 1 accepts 3; 1 says park 1 2; 1 says resume 1 1;
-      1 says resume 1 1; 1 says done 1 3: done 1 3; kids: idle; count accepted done: 3, 3`,
+      connect 3 clients + turn: unwatch listener0, order kid1 to accept 3; kid1 accepts 3;
+      kid1 sends park seq=1 count=2; kid1 sends resume seq=1 count=1;
+      kid1 sends resume seq=1 count=1; kid1 sends done seq=1 count=3: done kid1 count=3;
+      kidStates: idle; counters: accepted=3, done=3`,
   ],
   'status `label`: is a protocol violation for a parked connection': [
     { startKids: 1, maxKids: 1 },
     `
-      1 parks 1; 1 says resume 1 1; 1 says label 1 GET /; 1 says park 1 1;
-      1 says label 1 GET /: kill 1 for protocol`,
+      kid1 acceptsAndParksNewClient seq=1; kid1 sends resume seq=1 count=1;
+      kid1 sends label seq=1 text="GET /"; kid1 sends park seq=1 count=1;
+      kid1 sends label seq=1 text="GET /": kill kid1 reason="protocol"`,
   ],
   'status `waiting`: its count never exceeds the number of parked connections': [
     { startKids: 1, maxKids: 1 },
     `
-      1 parks 1; 1 parks 2; 1 parks 3; 1 says waiting 3; kids: idle; 1 says resume 1 1; kids: busy;
-      1 says done 0 1: done 1 1; 1 says cut 0 1: cut 1 1; kids: busy`,
+      kid1 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2;
+      kid1 acceptsAndParksNewClient seq=3; kid1 sends waiting count=3; kidStates: idle;
+      kid1 sends resume seq=1 count=1; kidStates: busy;
+      kid1 sends done seq=0 count=1: done kid1 count=1;
+      kid1 sends cut seq=0 count=1: cut kid1 count=1; kidStates: busy`,
   ],
   'kid death: a parked connection is lost, but not idle if its request waits': [
     { startKids: 1, maxKids: 1, slots: 2 },
     `
-      1 parks 1; 1 parks 2; 1 says waiting 1; 1 says resume 1 1; 1 says label 1 GET /;
-      come 1: unwatch, order 1 x 1; 1 dies: lost 2 and 1 of 1, gone 1;
-      count accepted lost lostIdle unanswered: 2, 2, 0, 1; kids`,
+      kid1 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2;
+      kid1 sends waiting count=1; kid1 sends resume seq=1 count=1;
+      kid1 sends label seq=1 text="GET /";
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
+      kid1 dies: lost kid1 connections=2 unanswered=1, gone kid1;
+      counters: accepted=2, lost=2, lostIdle=0, unanswered=1; kidStates`,
   ],
   'kid death: a killed kid keeps its parked connections until it is reaped': [
     { startKids: 1, maxKids: 1 },
     `
-      1 parks 1; 1 parks 2; 1 says nonsense: kill 1 for protocol; kids: killed;
-      1 says done 0 1 (which is ignored); 1 dies: lost 2 and 0 of 1, gone 1;
-      count lost lostIdle: 2, 2`,
+      kid1 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2;
+      kid1 sends nonsense: kill kid1 reason="protocol"; kidStates: killed;
+      kid1 sends done seq=0 count=1 (which is ignored);
+      kid1 dies: lost kid1 connections=2 unanswered=0, gone kid1; counters: lost=2, lostIdle=2`,
   ],
   'resumed connection: is allowed in a draining kid': [
     { startKids: 1, maxKids: 1 },
     `
-      1 parks 1; 1 parks 2; 1 says leaving tired: leaving 1 tired; 1 says resume 1 1;
-      1 says done 1 1: done 1 1; 1 says done 0 1: done 1 1; 1 dies: gone 1;
-      count accepted done lost: 2, 2, 0`,
+      kid1 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2;
+      kid1 sends leaving reason="tired": leaving kid1 reason="tired";
+      kid1 sends resume seq=1 count=1; kid1 sends done seq=1 count=1: done kid1 count=1;
+      kid1 sends done seq=0 count=1: done kid1 count=1; kid1 dies: gone kid1;
+      counters: accepted=2, done=2, lost=0`,
   ],
   'maxConnections: resuming a parked connection does not count toward it': [
     { startKids: 1, maxKids: 2, maxConnections: 3 },
     `
-      1 parks 1; 1 says resume 1 1; 1 says park 1 1; 1 says resume 1 1; 1 says park 1 1;
-      1 says resume 1 1; 1 says park 1 1; 1 says resume 1 1; 1 says park 1 1; 1 says resume 1 1;
-      1 says park 1 1; 1 says resume 1 1; 1 says park 1 1; 1 says resume 1 1; 1 says park 1 1;
-      1 says resume 1 1; 1 says park 1 1; 1 says resume 1 1; 1 says park 1 1; kids: idle`,
+      kid1 acceptsAndParksNewClient seq=1; kid1 sends resume seq=1 count=1;
+      kid1 sends park seq=1 count=1; kid1 sends resume seq=1 count=1; kid1 sends park seq=1 count=1;
+      kid1 sends resume seq=1 count=1; kid1 sends park seq=1 count=1;
+      kid1 sends resume seq=1 count=1; kid1 sends park seq=1 count=1;
+      kid1 sends resume seq=1 count=1; kid1 sends park seq=1 count=1;
+      kid1 sends resume seq=1 count=1; kid1 sends park seq=1 count=1;
+      kid1 sends resume seq=1 count=1; kid1 sends park seq=1 count=1;
+      kid1 sends resume seq=1 count=1; kid1 sends park seq=1 count=1;
+      kid1 sends resume seq=1 count=1; kid1 sends park seq=1 count=1; kidStates: idle`,
   ],
 })

@@ -145,42 +145,50 @@ testScripts({
   'maxConnections: no order exceeds the remaining limit': [
     { startKids: 1, maxKids: 1, minKids: 1, maxConnections: 5, slots: 4 },
     `
-      come 4: unwatch, order 1 x 4; 1 accepts 4; 1 finishes: done 1 1; 1 finishes: done 1 1;
-      1 finishes: done 1 1; 1 finishes: done 1 1; come 3: order 1 x 1, spawn 2`,
+      connect 4 clients + turn: unwatch listener0, order kid1 to accept 4; kid1 accepts 4;
+      kid1 finishesConnection: done kid1 count=1; kid1 finishesConnection: done kid1 count=1;
+      kid1 finishesConnection: done kid1 count=1; kid1 finishesConnection: done kid1 count=1;
+      connect 3 clients + turn: order kid1 to accept 1, spawn kid2`,
   ],
   'maxAge: the successor comes up first, then the old kid drains': [
     { startKids: 1, maxKids: 1, minKids: 1, maxAge: 60000 },
     `
-      pass 59000; pass 1001: spawn 2; kids: idle, pending (it serves on);
-      2 says idle 1: up 2, leaving 1 maxAge, leave 1`,
+      advance 59000ms; advance 1001ms: spawn kid2; kidStates: idle, pending (it serves on);
+      kid2 sends idle slots=1: up kid2, leaving kid1 reason="maxAge", send leave to kid1`,
   ],
   'maxAge: a kid that is not needed drains without a successor': [
     { startKids: 3, minKids: 0, minSpare: 1, maxSpare: 3, maxKids: 8, maxAge: 60000 },
     `
-      pass 60001: spawn 4 (but for the first of them);
-      4 says idle 1: up 4, leaving 1 maxAge, leave 1;
-      pass 3000: leaving 2 maxAge, leave 2, leaving 3 maxAge, leave 3`,
+      advance 60001ms: spawn kid4 (but for the first of them);
+      kid4 sends idle slots=1: up kid4, leaving kid1 reason="maxAge", send leave to kid1;
+      advance 3000ms: leaving kid2 reason="maxAge", send leave to kid2,
+        leaving kid3 reason="maxAge", send leave to kid3`,
   ],
   'maxRss: the kid keeps serving until its successor is up': [
     { startKids: 2, maxKids: 2, minKids: 2 },
     `
-      1 fat; 1 fat; turn: spawn 3; come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1;
-      2 accepts 1; 3 says idle 1: up 3, leaving 1 maxRss: 300 MB, leave 1;
-      1 finishes: done 1 1; 1 dies: gone 1`,
+      kid1 exceedsMaxRss; kid1 exceedsMaxRss; turn: spawn kid3;
+      connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
+      kid1 accepts 1; kid2 accepts 1;
+      kid3 sends idle slots=1: up kid3, leaving kid1 reason="maxRss: 300 MB", send leave to kid1;
+      kid1 finishesConnection: done kid1 count=1; kid1 dies: gone kid1`,
   ],
   'recycling: one kid above maxRss drains for each successor that comes up': [
     { startKids: 3, maxKids: 3, minKids: 3 },
     `
-      1 fat; 2 fat; 3 fat; turn: spawn 4; turn: spawn 5; turn: spawn 6;
-      4 says idle 1: up 4, leaving 1 maxRss: 300 MB, leave 1;
-      kids: leaving, idle, idle, idle, pending, pending;
-      5 says idle 1: up 5, leaving 2 maxRss: 300 MB, leave 2;
-      kids: leaving, leaving, idle, idle, idle, pending;
-      6 says idle 1: up 6, leaving 3 maxRss: 300 MB, leave 3;
-      kids: leaving, leaving, leaving, idle, idle, idle`,
+      kid1 exceedsMaxRss; kid2 exceedsMaxRss; kid3 exceedsMaxRss; turn: spawn kid4;
+      turn: spawn kid5; turn: spawn kid6;
+      kid4 sends idle slots=1: up kid4, leaving kid1 reason="maxRss: 300 MB", send leave to kid1;
+      kidStates: leaving, idle, idle, idle, pending, pending;
+      kid5 sends idle slots=1: up kid5, leaving kid2 reason="maxRss: 300 MB", send leave to kid2;
+      kidStates: leaving, leaving, idle, idle, idle, pending;
+      kid6 sends idle slots=1: up kid6, leaving kid3 reason="maxRss: 300 MB", send leave to kid3;
+      kidStates: leaving, leaving, leaving, idle, idle, idle`,
   ],
   'recycling: a kid that sends `leaving` is replaced immediately, and gets no more orders': [
     { startKids: 2, maxKids: 2, minKids: 2 },
-    '1 says leaving recycle: leaving 1 recycle; turn: spawn 3; come 2: unwatch, order 2 x 1',
+    `
+      kid1 sends leaving reason="recycle": leaving kid1 reason="recycle"; turn: spawn kid3;
+      connect 2 clients + turn: unwatch listener0, order kid2 to accept 1`,
   ],
 })

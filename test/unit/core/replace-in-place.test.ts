@@ -84,45 +84,54 @@ testScripts({
   'reloadStep 0: the only kid exits before its successor starts, and clients wait': [
     { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 0 },
     `
-      reload; turn: leaving 1 reload, leave 1; kids: leaving; come 3: unwatch;
-      pass 5000 (that is no overload); kids: leaving (however long it takes); 1 dies: gone 1;
-      turn: spawn 2; kids: pending; 2 says idle 1: up 2, reloaded;
-      turn: order 2 x 1 (who has waited is served)`,
+      reload; turn: leaving kid1 reason="reload", send leave to kid1; kidStates: leaving;
+      connect 3 clients + turn: unwatch listener0; advance 5000ms (that is no overload);
+      kidStates: leaving (however long it takes); kid1 dies: gone kid1; turn: spawn kid2;
+      kidStates: pending; kid2 sends idle slots=1: up kid2, reloaded;
+      turn: order kid2 to accept 1 (who has waited is served)`,
   ],
   'reloadStep 0: kids are replaced one at a time, while the others serve': [
     { startKids: 3, maxKids: 3, minKids: 3, reloadStep: 0 },
     `
-      reload; turn: leaving 1 reload, leave 1; kids: leaving, idle, idle; 1 dies: gone 1;
-      turn: spawn 4; kids: idle, idle, pending; 4 says idle 1: up 4;
-      turn: leaving 2 reload, leave 2; kids: leaving, idle, idle; 2 dies: gone 2;
-      turn: spawn 5; kids: idle, idle, pending; 5 says idle 1: up 5;
-      turn: leaving 3 reload, leave 3; kids: leaving, idle, idle; 3 dies: gone 3;
-      turn: spawn 6; kids: idle, idle, pending; 6 says idle 1: up 6, reloaded; turn;
-      kids: idle, idle, idle`,
+      reload; turn: leaving kid1 reason="reload", send leave to kid1;
+      kidStates: leaving, idle, idle; kid1 dies: gone kid1; turn: spawn kid4;
+      kidStates: idle, idle, pending; kid4 sends idle slots=1: up kid4;
+      turn: leaving kid2 reason="reload", send leave to kid2; kidStates: leaving, idle, idle;
+      kid2 dies: gone kid2; turn: spawn kid5; kidStates: idle, idle, pending;
+      kid5 sends idle slots=1: up kid5; turn: leaving kid3 reason="reload", send leave to kid3;
+      kidStates: leaving, idle, idle; kid3 dies: gone kid3; turn: spawn kid6;
+      kidStates: idle, idle, pending; kid6 sends idle slots=1: up kid6, reloaded; turn;
+      kidStates: idle, idle, idle`,
   ],
   'reloadStep 0: if the first successor fails, no further old kid is drained': [
     { startKids: 3, maxKids: 3, minKids: 3, reloadStep: 0 },
     `
-      reload; turn: leaving 1 reload, leave 1; 1 dies: gone 1; turn: spawn 4;
-      4 dies: gone 4, reloadFailed 4; turn: spawn 5;
-      kids: idle, idle, pending (another try, in the place that is free)`,
+      reload; turn: leaving kid1 reason="reload", send leave to kid1; kid1 dies: gone kid1;
+      turn: spawn kid4; kid4 dies: gone kid4, reloadFailed kid4; turn: spawn kid5;
+      kidStates: idle, idle, pending (another try, in the place that is free)`,
   ],
   'reloadStep 0: an elastic pool has the same size after the reload': [
     { startKids: 4, reloadStep: 0, minKids: 0, minSpare: 1, maxSpare: 4, maxKids: 12 },
     `
-      reload; turn: leaving 1 reload, leave 1; 1 dies: gone 1; turn: spawn 5;
-      5 says idle 1: up 5; turn: leaving 2 reload, leave 2; 2 dies: gone 2; turn: spawn 6;
-      6 says idle 1: up 6; turn: leaving 3 reload, leave 3; 3 dies: gone 3; turn: spawn 7;
-      7 says idle 1: up 7; turn: leaving 4 reload, leave 4; 4 dies: gone 4; turn: spawn 8;
-      8 says idle 1: up 8, reloaded; turn; kids: idle, idle, idle, idle;
-      come 9: unwatch, order 8 x 1, order 7 x 1, order 6 x 1, order 5 x 1, spawn 9;
+      reload; turn: leaving kid1 reason="reload", send leave to kid1; kid1 dies: gone kid1;
+      turn: spawn kid5; kid5 sends idle slots=1: up kid5;
+      turn: leaving kid2 reason="reload", send leave to kid2; kid2 dies: gone kid2;
+      turn: spawn kid6; kid6 sends idle slots=1: up kid6;
+      turn: leaving kid3 reason="reload", send leave to kid3; kid3 dies: gone kid3;
+      turn: spawn kid7; kid7 sends idle slots=1: up kid7;
+      turn: leaving kid4 reason="reload", send leave to kid4; kid4 dies: gone kid4;
+      turn: spawn kid8; kid8 sends idle slots=1: up kid8, reloaded; turn;
+      kidStates: idle, idle, idle, idle;
+      connect 9 clients + turn: unwatch listener0, order kid8 to accept 1, order kid7 to accept 1,
+        order kid6 to accept 1, order kid5 to accept 1, spawn kid9;
       turn (it grows if connections wait)`,
   ],
   "reloadStep 0: the old kid's idle connections are closed after a second": [
     { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 0, sendsPressureNotices: true },
     `
-      1 takes; 1 says park 1 1; reload; turn: watch, leaving 1 reload, leave 1; pass 990;
-      pass 20: unpark 1 stop`,
+      kid1 acceptsNewClient; kid1 sends park seq=1 count=1; reload;
+      turn: watch listener0, leaving kid1 reason="reload", send leave to kid1; advance 990ms;
+      advance 20ms: send closeParked to kid1 reason="stop"`,
   ],
 })
 

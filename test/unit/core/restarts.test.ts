@@ -113,8 +113,10 @@ t.test(
   },
 )
 
-const twoCrashes = `2 dies: gone 2, restartDelayed 2 5000; pass 4000; 1 dies: gone 1, restartDelayed 1 5000;
-  pass 999; pass 1: spawn 4; 4 says idle 1: up 4; pass 3999; pass 1: spawn 5`
+const twoCrashes = `
+  kid2 dies: gone kid2, restartDelayed kid2 5000ms; advance 4000ms;
+  kid1 dies: gone kid1, restartDelayed kid1 5000ms; advance 999ms; advance 1ms: spawn kid4;
+  kid4 sends idle slots=1: up kid4; advance 3999ms; advance 1ms: spawn kid5`
 
 testScripts({
   'restartDelay: each kid of a fixed pool waits for its own delay': [delayed, twoCrashes],
@@ -124,30 +126,38 @@ testScripts({
   ],
   'restartDelay: a requested exit waits neither for a delay nor for another kid': [
     { ...delayed, autoRestart: 'always' },
-    `1 dies with 0: gone 1, restartDelayed 1 5000; 2 kill: kill 2 for asked; 2 dies: gone 2;
-    turn: spawn 4; turn; pass 5000: spawn 5`,
+    `
+      kid1 dies exitCode=0: gone kid1, restartDelayed kid1 5000ms;
+      kid2 killRequested: kill kid2 reason="asked"; kid2 dies: gone kid2; turn: spawn kid4; turn;
+      advance 5000ms: spawn kid5`,
   ],
   'restartDelay: a kid that waits makes no room for an overlap with reloadStep 0': [
     { ...delayed, reloadStep: 0 },
-    `1 dies: gone 1, restartDelayed 1 5000; 2 fat; turn: leaving 2 maxRss: 300 MB, leave 2; turn;
-    2 dies with 0: gone 2; turn: spawn 4; turn`,
+    `
+      kid1 dies: gone kid1, restartDelayed kid1 5000ms; kid2 exceedsMaxRss;
+      turn: leaving kid2 reason="maxRss: 300 MB", send leave to kid2; turn;
+      kid2 dies exitCode=0: gone kid2; turn: spawn kid4; turn`,
   ],
   'restartDelay: a kid that has its successor already delays no other': [
     delayed,
-    `1 says leaving SIGTERM: leaving 1 SIGTERM; turn: spawn 4; 1 dies: gone 1, restartDelayed 1 5000;
-    2 dies with 0: gone 2; turn: spawn 5`,
+    `
+      kid1 sends leaving reason="SIGTERM": leaving kid1 reason="SIGTERM"; turn: spawn kid4;
+      kid1 dies: gone kid1, restartDelayed kid1 5000ms; kid2 dies exitCode=0: gone kid2;
+      turn: spawn kid5`,
   ],
   'restartDelay: a resize neither waits for the delay nor ends it': [
     delayed,
-    `1 dies: gone 1, restartDelayed 1 5000; resize -1: resized 2; 3 dies with 0: gone 3; turn;
-    resize 1: resized 3; turn: spawn 4; resize 1: resized 4; turn: spawn 5; turn`,
+    `
+      kid1 dies: gone kid1, restartDelayed kid1 5000ms; resize by=-1: resized maxKids=2;
+      kid3 dies exitCode=0: gone kid3; turn; resize by=1: resized maxKids=3; turn: spawn kid4;
+      resize by=1: resized maxKids=4; turn: spawn kid5; turn`,
   ],
   'restartDelay: a reload does not wait': [
     { ...delayed, ...poolOf(1) },
-    '1 dies: gone 1, restartDelayed 1 5000; reload; turn: spawn 2',
+    'kid1 dies: gone kid1, restartDelayed kid1 5000ms; reload; turn: spawn kid2',
   ],
   'autoRestart always: the first kid of an app is tried again': [
     { ...poolOf(1), startsFirstKidAlone: true, autoRestart: 'always' },
-    'begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2',
+    'startWithoutKids; turn: watch listener0, spawn kid1; kid1 dies: gone kid1; turn: spawn kid2',
   ],
 })

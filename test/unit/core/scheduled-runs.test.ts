@@ -16,36 +16,49 @@ const job = {
   minSpare: 0,
   maxKids: 1,
 } as const
-const running = 'begin; turn; run: spawn 1; 1 says idle 1: up 1'
+const running = 'startWithoutKids; turn; scheduledRun: spawn kid1; kid1 sends idle slots=1: up kid1'
 
 testScripts({
   'schedule: a kid is spawned only for a run, however the last one ended': [
     job,
-    `${running}; 1 dies: gone 1; turn; pass 60000; run: spawn 2; 2 dies: gone 2; turn; pass 60000;
-     run: spawn 3`,
+    `
+      ${running}; kid1 dies: gone kid1; turn; advance 60000ms; scheduledRun: spawn kid2;
+      kid2 dies: gone kid2; turn; advance 60000ms; scheduledRun: spawn kid3`,
   ],
   'schedule: no run begins while the kid of the last one exists': [
     job,
-    `${running}; run; 1 hangup; run; 1 dies: gone 1; run: spawn 2`,
+    `
+      ${running}; scheduledRun; kid1 hangsUp; scheduledRun; kid1 dies: gone kid1;
+      scheduledRun: spawn kid2`,
   ],
   'schedule: a reload neither ends a run nor begins one': [
     job,
-    `${running}; reload: reloaded; turn; pass 60000; run; kids: idle; 1 dies: gone 1; turn;
-     reload: reloaded; turn; pass 60000`,
+    `
+      ${running}; reload: reloaded; turn; advance 60000ms; scheduledRun; kidStates: idle;
+      kid1 dies: gone kid1; turn; reload: reloaded; turn; advance 60000ms`,
   ],
   'schedule: a run that exceeds maxRss ends, and is not repeated': [
     job,
-    `${running}; 1 recycle; turn: leaving 1 asked, leave 1; 1 dies: gone 1; turn; pass 60000`,
+    `
+      ${running}; kid1 recycleRequested; turn: leaving kid1 reason="asked", send leave to kid1;
+      kid1 dies: gone kid1; turn; advance 60000ms`,
   ],
   'schedule: a run that an operator kills is not repeated': [
     job,
-    `${running}; 1 kill: kill 1 for asked; turn; 1 dies: gone 1; turn; pass 60000`,
+    `
+      ${running}; kid1 killRequested: kill kid1 reason="asked"; turn; kid1 dies: gone kid1; turn;
+      advance 60000ms`,
   ],
-  'schedule: a server without one begins no run': [{ startKids: 0 }, 'begin; run'],
-  'schedule: a stopping server is not reloaded': [job, `${running}; stop; reload`],
+  'schedule: a server without one begins no run': [
+    { startKids: 0 },
+    'startWithoutKids; scheduledRun',
+  ],
+  'schedule: a stopping server is not reloaded': [job, `${running}; gracefulStop; reload`],
   'schedule: a parked server begins no run until it is reloaded': [
     job,
-    'begin; park: parked; run; reload: reloaded; turn; run: spawn 1',
+    `
+      startWithoutKids; parkServer: serverParked; scheduledRun; reload: reloaded; turn;
+      scheduledRun: spawn kid1`,
   ],
 })
 

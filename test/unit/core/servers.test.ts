@@ -81,10 +81,12 @@ t.test(
 testScripts({
   'self-accepting server: counts as up after running for a second': [
     serverSettings(1),
-    'begin; turn: spawn 1; pass 999; pass 1: up 1; kids: idle',
+    'startWithoutKids; turn: spawn kid1; advance 999ms; advance 1ms: up kid1; kidStates: idle',
   ],
   'self-accepting server: one that dies immediately counts as a failed start': [
     serverSettings(1),
-    'begin; turn: spawn 1; 1 dies: gone 1; turn: closeListener, stopped',
+    `
+      startWithoutKids; turn: spawn kid1; kid1 dies: gone kid1;
+      turn: close listener0, serverStopped`,
   ],
 })

@@ -188,25 +188,32 @@ t.test(
 )
 
 const oneKid = { startKids: 1, minKids: 1, maxKids: 1, shedAfter }
-const crashes = '1 serves; 1 dies: lost 1 and 0 of 1, gone 1'
+const crashes = `
+  kid1 acceptsNewClient; turn: watch listener0;
+  kid1 dies: lost kid1 connections=1 unanswered=0, gone kid1`
 
 testScripts({
   'shedAfter: holds while the replacement of a crashed kid starts': [
     oneKid,
-    `${crashes}; come 2: unwatch, spawn 2; pass 999; pass 1: shedConnections 2`,
+    `
+      ${crashes}; connect 2 clients + turn: unwatch listener0, spawn kid2; advance 999ms;
+      advance 1ms: shedConnections count=2`,
   ],
   'shedAfter: does not hold at the first start': [
     oneKid,
-    'begin; turn: watch, spawn 1; come 2: unwatch; pass 5000',
+    `
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      connect 2 clients + turn: unwatch listener0; advance 5000ms`,
   ],
   'shedAfter: does not hold with reloadStep 0': [
     { ...oneKid, reloadStep: 0 },
-    `${crashes}; come 2: unwatch, spawn 2; pass 5000`,
+    `${crashes}; connect 2 clients + turn: unwatch listener0, spawn kid2; advance 5000ms`,
   ],
   'shedAfter: holds in a growing pool only once a start has failed': [
     { ...oneKid, maxKids: 2 },
     `
-      1 serves; come 1: unwatch, spawn 2; pass 5000; 2 dies: gone 2;
-      turn: spawn 3, shedConnections 1`,
+      kid1 acceptsNewClient; turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, spawn kid2; advance 5000ms; kid2 dies: gone kid2;
+      turn: spawn kid3, shedConnections count=1`,
   ],
 })

@@ -12,149 +12,183 @@ const abrupt = { overload: 'abrupt' } as const
 testScripts({
   'minimum spawn interval: the next kid starts as soon as it is over': [
     { ...twoKids, minSpawnIntervalMs: 300 },
-    'begin; turn: watch, spawn 1; turn; due: 300; pass 299; pass 1: spawn 2',
+    `
+      startWithoutKids; turn: watch listener0, spawn kid1; turn; nextTurnIn: 300ms; advance 299ms;
+      advance 1ms: spawn kid2`,
   ],
   'spawn: the pool is sized again when the current second ends': [
     oneKid,
-    'pass 400; 1 dies: gone 1; turn: spawn 2; due: 600',
+    'advance 400ms; kid1 dies: gone kid1; turn: spawn kid2; nextTurnIn: 600ms',
   ],
   'spawn: a kid that waits for the first one of its generation is retried each second': [
     { ...twoKids, startsFirstKidAlone: true },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1: up 1; turn: spawn 2; 2 says idle 1: up 2;
-      reload; turn: spawn 3; turn; due: 1000`,
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 sends idle slots=1: up kid1;
+      turn: spawn kid2; kid2 sends idle slots=1: up kid2; reload; turn: spawn kid3; turn;
+      nextTurnIn: 1000ms`,
   ],
   'task limit: a successor waits for a draining kid, and clients are shed meanwhile': [
     { ...twoKids, ...abrupt },
     `
-      2 serves; 1 serves; tasks 2; 2 says leaving tired: leaving 2 tired; turn; due: 1000;
-      come 1: unwatch, overloadBegan, shedConnections 1; 2 finishes: done 2 1; 2 dies: gone 2;
-      turn: spawn 3`,
+      kid2 acceptsNewClient; turn: watch listener0; kid1 acceptsNewClient; turn: watch listener0;
+      taskLimit kidsThatFit=2; kid2 sends leaving reason="tired": leaving kid2 reason="tired"; turn;
+      nextTurnIn: 1000ms;
+      connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1;
+      kid2 finishesConnection: done kid2 count=1; kid2 dies: gone kid2; turn: spawn kid3`,
   ],
   'recycling: the pool is sized each second while a kid waits for its successor': [
     oneKid,
-    '1 recycle; turn: spawn 2; turn; due: 1000',
+    'kid1 recycleRequested; turn: spawn kid2; turn; nextTurnIn: 1000ms',
   ],
   'idleTimeout: does not wake the parent of a pool at its minimum': [
     { ...twoKids, idleTimeout: 5_000 },
-    'due: Infinity',
+    'nextTurnIn: never',
   ],
   'idleTimeout: does not wake the parent of a pool that keeps spares': [
     { ...elastic, idleTimeout: 5_000 },
-    'due: Infinity',
+    'nextTurnIn: never',
   ],
   'idleTimeout: a pool at its minimum keeps its idle kids': [
     { ...twoKids, idleTimeout: 1_000 },
-    'pass 5000',
+    'advance 5000ms',
   ],
-  'on-demand pool: does not wake the parent while it is empty': [{ startKids: 0 }, 'due: Infinity'],
+  'on-demand pool: does not wake the parent while it is empty': [
+    { startKids: 0 },
+    'nextTurnIn: never',
+  ],
   'resize: a full pool without index 0 replaces a kid, without another event': [
     twoKids,
-    '1 dies: gone 1; resize -1: resized 1; turn; due: 1000; pass 1000; turn: spawn 3',
+    `
+      kid1 dies: gone kid1; resize by=-1: resized maxKids=1; turn; nextTurnIn: 1000ms;
+      advance 1000ms; turn: spawn kid3`,
   ],
   'restartDelay: the parent wakes up for the restart': [
     { ...oneKid, restartDelay: 300 },
-    '1 dies: gone 1, restartDelayed 1 300; turn; due: 300',
+    'kid1 dies: gone kid1, restartDelayed kid1 300ms; turn; nextTurnIn: 300ms',
   ],
   'on-demand pool: replaces no kid to get index 0 back': [
     { ...twoKids, minKids: 0 },
-    '1 dies: gone 1; resize -1: resized 1; pass 1000; turn; due: Infinity',
+    `
+      kid1 dies: gone kid1; resize by=-1: resized maxKids=1; advance 1000ms; turn;
+      nextTurnIn: never`,
   ],
   'canary: a kid that does not fit hides no overload': [
     { ...twoKids, ...abrupt },
     `
-      2 serves; 1 serves; tasks 2; 2 says leaving tired: leaving 2 tired; check 60000: canaryBegan;
-      come 1: unwatch, overloadBegan, shedConnections 1`,
+      kid2 acceptsNewClient; turn: watch listener0; kid1 acceptsNewClient; turn: watch listener0;
+      taskLimit kidsThatFit=2; kid2 sends leaving reason="tired": leaving kid2 reason="tired";
+      reloadWithCanary 60000ms: canaryBegan;
+      connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1`,
   ],
   'canary: its kid is the only spawn of that turn': [
     twoKids,
-    '2 dies: gone 2; check 60000: canaryBegan; turn: spawn 3; turn: spawn 4',
+    `
+      kid2 dies: gone kid2; reloadWithCanary 60000ms: canaryBegan; turn: spawn kid3;
+      turn: spawn kid4`,
   ],
   'first start: clients are shed while the only kid is being killed': [
     { ...oneKid, ...abrupt },
     `
-      begin; turn: watch, spawn 1; 1 broke: kill 1 for protocol;
-      come 1: unwatch, overloadBegan, shedConnections 1`,
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      kid1 violatesProtocol: kill kid1 reason="protocol";
+      connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1`,
   ],
   'poolFull: is never reported for a cluster unit': [
     { ...forking, ...abrupt, minKids: 0, maxKids: 1 },
     `
-      ${unitIsUp}; 2 serves; come 1: unwatch, overloadBegan, shedConnections 1;
-      turn: shedConnections 1`,
+      ${unitIsUp}; kid2 acceptsNewClient; turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1;
+      turn: shedConnections count=1`,
   ],
   'memory: a reload whose next kid does not fit reports that, although it is throttled': [
     { ...elastic, reloadStep: 1 },
-    'memory 2; reload; turn: spawn 3; turn: memoryShort 1',
+    'memoryReading kidsThatFit=2; reload; turn: spawn kid3; turn: memoryShort kids=1',
   ],
   'frozen pool: is overloaded below maxKids': [
     { startKids: 1, ...abrupt },
-    'freeze; 1 serves; come 1: unwatch, overloadBegan, shedConnections 1',
+    `
+      freezePool; kid1 acceptsNewClient; turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1`,
   ],
   'frozen pool after a failed start: the parent wakes up for the next attempt': [
     twoKids,
-    'freeze thawsOnStart; 2 dies: gone 2; pass 300; due: 700; pass 700: spawn 3',
+    `
+      freezePool thawsOnStart; kid2 dies: gone kid2; advance 300ms; nextTurnIn: 700ms;
+      advance 700ms: spawn kid3`,
   ],
   'frozen pool after a failed start: makes no attempt of its own beside a canary': [
     twoKids,
     `
-      freeze thawsOnStart; check 60000: canaryBegan; turn: spawn 3; 3 says idle 1: up 3, canaryUp 3;
-      2 dies: gone 2; pass 3000`,
+      freezePool thawsOnStart; reloadWithCanary 60000ms: canaryBegan; turn: spawn kid3;
+      kid3 sends idle slots=1: up kid3, canaryUp kid3; kid2 dies: gone kid2; advance 3000ms`,
   ],
   'frozen pool after a failed start: tries a successor even if it has enough spares': [
     elastic,
-    'freeze thawsOnStart; 2 recycle; pass 1000: spawn 3',
+    'freezePool thawsOnStart; kid2 recycleRequested; advance 1000ms: spawn kid3',
   ],
   'frozen pool after a failed start: tries no successor beyond maxKids': [
     { ...elastic, ...twoKids },
-    'freeze thawsOnStart; 2 recycle; resize -1: resized 1; pass 3000',
+    `
+      freezePool thawsOnStart; kid2 recycleRequested; resize by=-1: resized maxKids=1;
+      advance 3000ms`,
   ],
   'cluster unit: is overloaded below maxKids, because the app decides its size': [
     { ...forking, ...abrupt },
-    `${unitIsUp}; 2 serves; come 1: unwatch, overloadBegan, shedConnections 1`,
+    `
+      ${unitIsUp}; kid2 acceptsNewClient; turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1`,
   ],
   'cluster unit: does not retire after idleTimeout': [
     { ...forking, minKids: 0, idleTimeout: 1_000 },
-    `${unitIsUp}; pass 5000; due: Infinity`,
+    `${unitIsUp}; advance 5000ms; nextTurnIn: never`,
   ],
   'reloadStep 0: a full pool is overloaded during a reload, as long as a kid serves': [
     { ...twoKids, ...abrupt, reloadStep: 0 },
     `
-      2 serves; 1 serves; reload; turn: leaving 1 reload, leave 1;
-      come 1: unwatch, overloadBegan, shedConnections 1`,
+      kid2 acceptsNewClient; turn: watch listener0; kid1 acceptsNewClient; turn: watch listener0;
+      reload; turn: leaving kid1 reason="reload", send leave to kid1;
+      connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1`,
   ],
   'reloadStep 0: the next old kid drains only when the previous successor is up': [
     { ...twoKids, reloadStep: 0 },
     `
-      reload; turn: leaving 1 reload, leave 1; pass 2000; 1 dies: gone 1; turn: spawn 3; pass 2000;
-      3 says idle 1: up 3; turn: leaving 2 reload, leave 2`,
+      reload; turn: leaving kid1 reason="reload", send leave to kid1; advance 2000ms;
+      kid1 dies: gone kid1; turn: spawn kid3; advance 2000ms; kid3 sends idle slots=1: up kid3;
+      turn: leaving kid2 reason="reload", send leave to kid2`,
   ],
   'poolFull event: is reported again once the pool was below half of maxKids': [
     { startKids: 2, minKids: 0, maxKids: 2, ...abrupt },
     `
-      2 serves; 1 serves; come 1: unwatch, overloadBegan, shedConnections 1; shed 1: shed 1;
-      turn: watch, poolFull 2;
-      resize 1: resized 3; resize 1: resized 4; turn (at half);
-      resize -1: resized 3; resize -1: resized 2; turn;
-      resize 1: resized 3; resize 1: resized 4; resize 1: resized 5; turn (below half);
-      resize -1: resized 4; resize -1: resized 3; resize -1: resized 2; turn: poolFull 2`,
+      kid2 acceptsNewClient; turn: watch listener0; kid1 acceptsNewClient; turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1;
+      parentHasShed count=1: shed count=1; turn: watch listener0, poolFull kids=2;
+      resize by=1: resized maxKids=3; resize by=1: resized maxKids=4; turn (at half);
+      resize by=-1: resized maxKids=3; resize by=-1: resized maxKids=2; turn;
+      resize by=1: resized maxKids=3; resize by=1: resized maxKids=4;
+      resize by=1: resized maxKids=5; turn (below half); resize by=-1: resized maxKids=4;
+      resize by=-1: resized maxKids=3; resize by=-1: resized maxKids=2; turn: poolFull kids=2`,
   ],
   'resize: a reload ends at once if the smaller pool needs no further kid': [
     { ...twoKids, reloadStep: 1 },
     `
-      reload; turn: spawn 3; 3 says idle 1: up 3, leaving 1 reload, leave 1; 2 dies: gone 2;
-      resize -1: resized 1; turn: reloaded`,
+      reload; turn: spawn kid3;
+      kid3 sends idle slots=1: up kid3, leaving kid1 reason="reload", send leave to kid1;
+      kid2 dies: gone kid2; resize by=-1: resized maxKids=1; turn: reloaded`,
   ],
   'canary: a kid that does not fit is retried each second': [
     oneKid,
     `
-      1 recycle; turn: spawn 2; 2 says idle 1: up 2, leaving 1 asked, leave 1; tasks 2;
-      check 60000: canaryBegan; turn; due: 1000`,
+      kid1 recycleRequested; turn: spawn kid2;
+      kid2 sends idle slots=1: up kid2, leaving kid1 reason="asked", send leave to kid1;
+      taskLimit kidsThatFit=2; reloadWithCanary 60000ms: canaryBegan; turn; nextTurnIn: 1000ms`,
   ],
   'canary: an on-demand pool keeps one old kid to compare with, and replaces it': [
     { minKids: 0, idleTimeout: 1_000 },
     `
-      check 60000: canaryBegan; turn: spawn 3; 3 says idle 1: up 3, canaryUp 3;
-      pass 1000: leaving 1 retire, leave 1; pass 5000; 2 dies: gone 2; turn: spawn 4`,
+      reloadWithCanary 60000ms: canaryBegan; turn: spawn kid3;
+      kid3 sends idle slots=1: up kid3, canaryUp kid3;
+      advance 1000ms: leaving kid1 reason="retire", send leave to kid1; advance 5000ms;
+      kid2 dies: gone kid2; turn: spawn kid4`,
   ],
 })
 

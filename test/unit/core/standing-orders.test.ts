@@ -199,143 +199,206 @@ testScripts({
   'standing orders: a busy kid gets exactly one when connections wait': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
-      come 2: unwatch, next 1 x 1; kids: booked; come 1 (a kid has one order at a time);
-      count orders standing: 2, 1`,
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1; turn; kid1 acceptsNewClient;
+      turn: watch listener0;
+      connect 2 clients + turn: unwatch listener0, standingOrder kid1 to accept 1;
+      kidStates: booked; connect 1 client + turn (a kid has one order at a time);
+      counters: orders=2, standing=1`,
   ],
   'standing orders: the next one is sent after `done` and `accepted` arrive together': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
-      come 2: unwatch, next 1 x 1; 1 finishes: done 1 1; 1 accepts 1; kids: busy; turn: next 1 x 1;
-      count accepted done empty late: 2, 1, 0, 0`,
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1; turn; kid1 acceptsNewClient;
+      turn: watch listener0;
+      connect 2 clients + turn: unwatch listener0, standingOrder kid1 to accept 1;
+      kid1 finishesConnection: done kid1 count=1; kid1 accepts 1; kidStates: busy;
+      turn: standingOrder kid1 to accept 1; counters: accepted=2, done=1, empty=0, late=0`,
   ],
   'standing orders: an idle kid still gets an ordinary order': [
     { startKids: 2, maxKids: 2 },
     `
-      begin; turn: watch, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
-      2 says idle 1 next: up 2; turn; come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1;
-      2 accepts 1; turn: watch; come 2: unwatch, next 1 x 1, next 2 x 1; 2 finishes: done 2 1;
-      2 accepts 0; turn: order 2 x 1 (it found nothing, and another has come since);
-      kids: booked, ordered; 2 accepts 1; 1 finishes: done 1 1; 1 accepts 1`,
+      startWithoutKids; turn: watch listener0, spawn kid1; turn: spawn kid2;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1;
+      kid2 sends idle slots=1 supports=standingOrders: up kid2; turn;
+      connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
+      kid1 accepts 1; kid2 accepts 1; turn: watch listener0;
+      connect 2 clients + turn: unwatch listener0, standingOrder kid1 to accept 1,
+        standingOrder kid2 to accept 1;
+      kid2 finishesConnection: done kid2 count=1; kid2 accepts 0;
+      turn: order kid2 to accept 1 (it found nothing, and another has come since);
+      kidStates: booked, ordered; kid2 accepts 1; kid1 finishesConnection: done kid1 count=1;
+      kid1 accepts 1`,
   ],
   'standing orders: never become late, and no client waits for a blocked kid': [
     { startKids: 2, maxKids: 2 },
     `
-      begin; turn: watch, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
-      2 says idle 1 next: up 2; turn; come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1;
-      2 accepts 1; turn: watch; come 2: unwatch, next 1 x 1, next 2 x 1;
-      pass 60000: overloadBegan; 2 finishes: done 2 1; 2 accepts 1; 2 finishes: done 2 1;
-      turn: order 2 x 1; 2 accepts 1; turn: watch (the backlog is empty, so it is watched);
-      kids: booked, busy`,
+      startWithoutKids; turn: watch listener0, spawn kid1; turn: spawn kid2;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1;
+      kid2 sends idle slots=1 supports=standingOrders: up kid2; turn;
+      connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
+      kid1 accepts 1; kid2 accepts 1; turn: watch listener0;
+      connect 2 clients + turn: unwatch listener0, standingOrder kid1 to accept 1,
+        standingOrder kid2 to accept 1;
+      advance 60000ms: overloadBegan; kid2 finishesConnection: done kid2 count=1; kid2 accepts 1;
+      kid2 finishesConnection: done kid2 count=1; turn: order kid2 to accept 1; kid2 accepts 1;
+      turn: watch listener0 (the backlog is empty, so it is watched); kidStates: booked, busy`,
   ],
   'standing orders: acceptTimeout starts when a slot is free': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
-      come 1: unwatch, next 1 x 1; pass 5000: overloadBegan; 1 finishes: done 1 1;
-      kids: booked (it gets no other order meanwhile); pass 999;
-      pass 1: kill 1 for accept timeout, spawn 2`,
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1; turn; kid1 acceptsNewClient;
+      turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, standingOrder kid1 to accept 1;
+      advance 5000ms: overloadBegan; kid1 finishesConnection: done kid1 count=1;
+      kidStates: booked (it gets no other order meanwhile); advance 999ms;
+      advance 1ms: kill kid1 reason="accept timeout", spawn kid2`,
   ],
   'standing orders: acceptTimeout stops when a resumed connection takes the slot again': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
-      come 1: unwatch, next 1 x 1; 1 says park 1 1; pass 500: overloadBegan; 1 says resume 1 1;
-      pass 5000; 1 finishes: done 1 1; pass 999; 1 accepts 1; kids: busy`,
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1; turn; kid1 acceptsNewClient;
+      turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, standingOrder kid1 to accept 1;
+      kid1 sends park seq=1 count=1; advance 500ms: overloadBegan; kid1 sends resume seq=1 count=1;
+      advance 5000ms; kid1 finishesConnection: done kid1 count=1; advance 999ms; kid1 accepts 1;
+      kidStates: busy`,
   ],
   'standing orders: a kid that declines one while busy gets no more until it accepts again': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
-      come 1: unwatch, next 1 x 1; 1 accepts 0; kids: busy;
-      come 1 (or the two would do nothing else); 1 finishes: done 1 1; turn: order 1 x 1;
-      1 accepts 1; turn: next 1 x 1 (until it has accepted again)`,
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1; turn; kid1 acceptsNewClient;
+      turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, standingOrder kid1 to accept 1; kid1 accepts 0;
+      kidStates: busy; connect 1 client + turn (or the two would do nothing else);
+      kid1 finishesConnection: done kid1 count=1; turn: order kid1 to accept 1; kid1 accepts 1;
+      turn: standingOrder kid1 to accept 1 (until it has accepted again)`,
   ],
   'standing orders: a busy kid gets none while another is idle': [
     { startKids: 2, maxKids: 2 },
     `
-      begin; turn: watch, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
-      2 says idle 1 next: up 2; turn; come 2: unwatch, order 2 x 1, order 1 x 1; 2 accepts 1;
-      1 accepts 0; come 3 (also if that one has just found nothing)`,
+      startWithoutKids; turn: watch listener0, spawn kid1; turn: spawn kid2;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1;
+      kid2 sends idle slots=1 supports=standingOrders: up kid2; turn;
+      connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
+      kid2 accepts 1; kid1 accepts 0;
+      connect 3 clients + turn (also if that one has just found nothing)`,
   ],
   'standing orders: none are given while fewer connections wait than there are kids': [
     { startKids: 3, maxKids: 3 },
     `
-      begin; turn: watch, spawn 1; turn: spawn 2; turn: spawn 3; 1 says idle 1 next: up 1;
-      2 says idle 1 next: up 2; 3 says idle 1 next: up 3; turn;
-      come 3: unwatch, order 3 x 1, order 2 x 1, order 1 x 1; 1 accepts 1; 2 accepts 1;
-      3 accepts 1; turn: watch; come 2: unwatch; come 1: next 1 x 1, next 2 x 1, next 3 x 1`,
+      startWithoutKids; turn: watch listener0, spawn kid1; turn: spawn kid2; turn: spawn kid3;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1;
+      kid2 sends idle slots=1 supports=standingOrders: up kid2;
+      kid3 sends idle slots=1 supports=standingOrders: up kid3; turn;
+      connect 3 clients + turn: unwatch listener0, order kid3 to accept 1, order kid2 to accept 1,
+        order kid1 to accept 1;
+      kid1 accepts 1; kid2 accepts 1; kid3 accepts 1; turn: watch listener0;
+      connect 2 clients + turn: unwatch listener0;
+      connect 1 client + turn: standingOrder kid1 to accept 1, standingOrder kid2 to accept 1,
+        standingOrder kid3 to accept 1`,
   ],
   'standing orders: a fast kid gets one even when it is idle': [
     { startKids: 2, maxKids: 2 },
     `
-      begin; turn: watch, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
-      2 says idle 1 next: up 2; turn; come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1;
-      2 accepts 1; turn: watch; 1 finishes: done 1 1; 2 finishes: done 2 1;
-      come 8: unwatch, next 2 x 2, next 1 x 2; 1 accepts 0;
-      turn: order 1 x 1 (but not after it has found nothing); pass 999: overloadBegan;
-      pass 1: kill 1 for accept timeout, kill 2 for accept timeout, spawn 3 (it must answer)`,
+      startWithoutKids; turn: watch listener0, spawn kid1; turn: spawn kid2;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1;
+      kid2 sends idle slots=1 supports=standingOrders: up kid2; turn;
+      connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
+      kid1 accepts 1; kid2 accepts 1; turn: watch listener0;
+      kid1 finishesConnection: done kid1 count=1; kid2 finishesConnection: done kid2 count=1;
+      connect 8 clients + turn: unwatch listener0, standingOrder kid2 to accept 2,
+        standingOrder kid1 to accept 2;
+      kid1 accepts 0; turn: order kid1 to accept 1 (but not after it has found nothing);
+      advance 999ms: overloadBegan;
+      advance 1ms: kill kid1 reason="accept timeout", kill kid2 reason="accept timeout", spawn kid3
+        (it must answer)`,
   ],
   'standing orders: a slow kid gets one connection at a time': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves; pass 5;
-      1 finishes: done 1 1; 1 takes; come 7: next 1 x 1`,
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1; turn; kid1 acceptsNewClient;
+      turn: watch listener0; advance 5ms; kid1 finishesConnection: done kid1 count=1;
+      kid1 acceptsNewClient; connect 7 clients + turn: standingOrder kid1 to accept 1`,
   ],
   'standing orders: when a kid dies, at most as many connections as its slots count as unanswered':
     [
       { startKids: 1, maxKids: 1 },
       `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves; 1 finishes: done 1 1;
-      1 takes; come 99: next 1 x 8; 1 dies: lost 1 and 1 of 1, gone 1`,
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1; turn; kid1 acceptsNewClient;
+      turn: watch listener0; kid1 finishesConnection: done kid1 count=1; kid1 acceptsNewClient;
+      connect 99 clients + turn: standingOrder kid1 to accept 8;
+      kid1 dies: lost kid1 connections=1 unanswered=1, gone kid1`,
     ],
   'standing orders: a listener with a short backlog does not starve next to a long one': [
     { startKids: 2, maxKids: 2, isBacklogLengthKnown: [true, true] },
     `
-      begin; turn: watch, watch 1, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
-      2 says idle 1 next: up 2; turn; come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1;
-      2 accepts 1; turn: watch; arrive 9: unwatch; arrive 1 at 1: unwatch 1;
-      turn (or no kid would ever be idle); 1 finishes: done 1 1;
-      turn: order 1 x 1 of 1, next 2 x 1; 1 accepts 1; 1 finishes: done 1 1;
-      turn: next 1 x 2, watch 1; 1 accepts 1 (it is served next or after that); turn;
-      kids: booked, booked (then there are standing orders again)`,
+      startWithoutKids; turn: watch listener0, watch listener1, spawn kid1; turn: spawn kid2;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1;
+      kid2 sends idle slots=1 supports=standingOrders: up kid2; turn;
+      connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
+      kid1 accepts 1; kid2 accepts 1; turn: watch listener0; connect 9 clients: unwatch listener0;
+      connect 1 client to listener1: unwatch listener1; turn (or no kid would ever be idle);
+      kid1 finishesConnection: done kid1 count=1;
+      turn: order kid1 to accept 1 from listener1, standingOrder kid2 to accept 1; kid1 accepts 1;
+      kid1 finishesConnection: done kid1 count=1;
+      turn: standingOrder kid1 to accept 2, watch listener1;
+      kid1 accepts 1 (it is served next or after that); turn;
+      kidStates: booked, booked (then there are standing orders again)`,
   ],
   'standing orders: a kid without the `next` capability gets none': [
     { startKids: 1, maxKids: 1 },
-    '1 takes; come 3',
+    'kid1 acceptsNewClient; connect 3 clients + turn',
   ],
   'standing orders: a kid with waiting requests gets none': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves; 1 says park 1 1;
-      1 takes; 1 says waiting 1; come 3`,
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1; turn; kid1 acceptsNewClient;
+      turn: watch listener0; kid1 sends park seq=1 count=1; kid1 acceptsNewClient;
+      kid1 sends waiting count=1; connect 3 clients + turn`,
   ],
   'standing orders: none are given during a stop': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
-      come 2: unwatch, next 1 x 1; stop; 1 finishes: done 1 1; 1 accepts 1; turn;
-      1 finishes: done 1 1; turn: order 1 x 1`,
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1; turn; kid1 acceptsNewClient;
+      turn: watch listener0;
+      connect 2 clients + turn: unwatch listener0, standingOrder kid1 to accept 1; gracefulStop;
+      kid1 finishesConnection: done kid1 count=1; kid1 accepts 1; turn;
+      kid1 finishesConnection: done kid1 count=1; turn: order kid1 to accept 1`,
   ],
   'standing orders: a draining kid may answer 0 at any time': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
-      come 1: unwatch, next 1 x 1; 1 says leaving tired: leaving 1 tired; 1 accepts 0;
-      1 finishes: done 1 1; pass 2000: spawn 2; 1 dies: gone 1`,
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1; turn; kid1 acceptsNewClient;
+      turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, standingOrder kid1 to accept 1;
+      kid1 sends leaving reason="tired": leaving kid1 reason="tired"; kid1 accepts 0;
+      kid1 finishesConnection: done kid1 count=1; advance 2000ms: spawn kid2; kid1 dies: gone kid1`,
   ],
   'standing orders: count as unanswered when their kid dies': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
-      come 1: unwatch, next 1 x 1; 1 dies: lost 1 and 1 of 1, gone 1; kids`,
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      kid1 sends idle slots=1 supports=standingOrders: up kid1; turn; kid1 acceptsNewClient;
+      turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, standingOrder kid1 to accept 1;
+      kid1 dies: lost kid1 connections=1 unanswered=1, gone kid1; kidStates`,
   ],
   'standing orders: do not cover connections that another idle kid is ordered for': [
     { startKids: 2, maxKids: 2, slots: 4 },
     `
-      up next; 2 takes; 2 finishes: done 2 1; come 1: order 2 x 1; 2 accepts 1;
-      come 4: order 1 x 3, order 2 x 1`,
+      kidsSupport standingOrders; kid2 acceptsNewClient; kid2 finishesConnection: done kid2 count=1;
+      connect 1 client + turn: order kid2 to accept 1; kid2 accepts 1;
+      connect 4 clients + turn: order kid1 to accept 3, order kid2 to accept 1`,
   ],
 })
 
@@ -343,14 +406,18 @@ testScripts({
   'standing order: one that could not be sent is not counted': [
     { startKids: 1, maxKids: 1 },
     `
-      up next; come 3: unwatch, order 1 x 1; 1 accepts 1; turn: next 1 x 1; 1 unsent gone 2;
-      count orders standing: 1, 0`,
+      kidsSupport standingOrders;
+      connect 3 clients + turn: unwatch listener0, order kid1 to accept 1; kid1 accepts 1;
+      turn: standingOrder kid1 to accept 1; kid1 orderUnsent pipe=gone seq=2;
+      counters: orders=1, standing=0`,
   ],
   'standing order: ends with an accept() error, even after some connections': [
     { startKids: 1, maxKids: 1, slots: 2 },
     `
-      up next; come 9: unwatch, order 1 x 2; 1 accepts 2; turn: next 1 x 2; 1 finishes: done 1 1;
-      1 fails ECONNABORTED 1; kids: busy`,
+      kidsSupport standingOrders;
+      connect 9 clients + turn: unwatch listener0, order kid1 to accept 2; kid1 accepts 2;
+      turn: standingOrder kid1 to accept 2; kid1 finishesConnection: done kid1 count=1;
+      kid1 failsToAccept code=ECONNABORTED accepted=1; kidStates: busy`,
   ],
 })
 

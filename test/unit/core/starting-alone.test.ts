@@ -52,38 +52,42 @@ testScripts({
   'startsFirstKidAlone: at startup, the other kids wait for the first': [
     { startKids: 4, maxKids: 4, minKids: 4, startsFirstKidAlone: true },
     `
-      begin; turn: watch, spawn 1; kids: pending; pass 5000;
-      kids: pending (however long it takes); 1 says idle 1: up 1; turn: spawn 2;
-      turn: spawn 3; turn: spawn 4;
-      kids: idle, pending, pending, pending (and then start together)`,
+      startWithoutKids; turn: watch listener0, spawn kid1; kidStates: pending; advance 5000ms;
+      kidStates: pending (however long it takes); kid1 sends idle slots=1: up kid1;
+      turn: spawn kid2; turn: spawn kid3; turn: spawn kid4;
+      kidStates: idle, pending, pending, pending (and then start together)`,
   ],
   'startsFirstKidAlone: each retry starts alone too, and the server gives up after three': [
     { startKids: 64, maxKids: 64, minKids: 64, startsFirstKidAlone: true },
     `
-      begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2; kids: pending;
-      2 dies: gone 2; turn: spawn 3; kids: pending; 3 dies: gone 3;
-      turn: unwatch, closeListener, stopped`,
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 dies: gone kid1; turn: spawn kid2;
+      kidStates: pending; kid2 dies: gone kid2; turn: spawn kid3; kidStates: pending;
+      kid3 dies: gone kid3; turn: unwatch listener0, close listener0, serverStopped`,
   ],
   'startsFirstKidAlone: the whole pool starts once a retry comes up': [
     { startKids: 4, maxKids: 4, minKids: 4, startsFirstKidAlone: true },
     `
-      begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2; 2 says idle 1: up 2;
-      turn: spawn 3; turn: spawn 4; turn: spawn 5; 3 says idle 1: up 3; 4 says idle 1: up 4;
-      5 says idle 1: up 5; turn; kids: idle, idle, idle, idle`,
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 dies: gone kid1; turn: spawn kid2;
+      kid2 sends idle slots=1: up kid2; turn: spawn kid3; turn: spawn kid4; turn: spawn kid5;
+      kid3 sends idle slots=1: up kid3; kid4 sends idle slots=1: up kid4;
+      kid5 sends idle slots=1: up kid5; turn; kidStates: idle, idle, idle, idle`,
   ],
   'startsFirstKidAlone: after a failed reload, dead kids are replaced concurrently': [
     { startKids: 4, maxKids: 4, minKids: 4, startsFirstKidAlone: true },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1: up 1; turn: spawn 2; turn: spawn 3;
-      turn: spawn 4; 2 says idle 1: up 2; 3 says idle 1: up 3; 4 says idle 1: up 4; turn;
-      reload; turn: spawn 5; 5 dies: gone 5, reloadFailed 5; 1 dies: gone 1; 2 dies: gone 2;
-      turn: spawn 6; turn: spawn 7; kids: idle, idle, pending, pending`,
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 sends idle slots=1: up kid1;
+      turn: spawn kid2; turn: spawn kid3; turn: spawn kid4; kid2 sends idle slots=1: up kid2;
+      kid3 sends idle slots=1: up kid3; kid4 sends idle slots=1: up kid4; turn; reload;
+      turn: spawn kid5; kid5 dies: gone kid5, reloadFailed kid5; kid1 dies: gone kid1;
+      kid2 dies: gone kid2; turn: spawn kid6; turn: spawn kid7;
+      kidStates: idle, idle, pending, pending`,
   ],
   'startsFirstKidAlone: an on-demand pool starts only one kid until that is up': [
     { startKids: 0, maxKids: 4, minKids: 0, startsFirstKidAlone: true },
     `
-      begin; turn: watch; come 3: unwatch, spawn 1; turn; kids: pending; 1 says idle 1: up 1;
-      turn: order 1 x 1; 1 accepts 1; turn: spawn 2; turn: spawn 3;
-      kids: busy, pending, pending`,
+      startWithoutKids; turn: watch listener0;
+      connect 3 clients + turn: unwatch listener0, spawn kid1; turn; kidStates: pending;
+      kid1 sends idle slots=1: up kid1; turn: order kid1 to accept 1; kid1 accepts 1;
+      turn: spawn kid2; turn: spawn kid3; kidStates: busy, pending, pending`,
   ],
 })

@@ -42,71 +42,87 @@ t.test('accept round: an order that could not be written is not counted', async 
 testScripts({
   'accept round: one connection orders exactly one kid': [
     { startKids: 4 },
-    'arrive 1: unwatch; turn: order 4 x 1; turn (and a second turn orders nobody else)',
+    `
+      connect 1 client: unwatch listener0; turn: order kid4 to accept 1;
+      turn (and a second turn orders nobody else)`,
   ],
   'accept round: two connections order two kids, once each': [
     { startKids: 4 },
-    'come 2: unwatch, order 4 x 1, order 3 x 1; turn',
+    `
+      connect 2 clients + turn: unwatch listener0, order kid4 to accept 1, order kid3 to accept 1;
+      turn`,
   ],
   'accept round: a connection that arrives while orders are open orders another kid immediately': [
     { startKids: 4 },
-    'come 2: unwatch, order 4 x 1, order 3 x 1; come 1: order 2 x 1',
+    `
+      connect 2 clients + turn: unwatch listener0, order kid4 to accept 1, order kid3 to accept 1;
+      connect 1 client + turn: order kid2 to accept 1`,
   ],
   'accept round: more connections than kids fill the slots evenly': [
     { startKids: 2, slots: 4 },
-    'come 5: unwatch, order 2 x 3, order 1 x 2',
+    'connect 5 clients + turn: unwatch listener0, order kid2 to accept 3, order kid1 to accept 2',
   ],
   'accept round: orders are sent at the end of the turn, after all pending statuses': [
     { startKids: 2 },
     `
-      come 2: unwatch, order 2 x 1, order 1 x 1;
-      arrive 1 (the poller is not asked while orders are out); 1 accepts 1; 2 accepts 1;
-      1 finishes: done 1 1; 2 finishes: done 2 1;
-      turn: order 2 x 1 (the turn knows of both, and takes the lastIdle)`,
+      connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
+      connect 1 client (the poller is not asked while orders are out); kid1 accepts 1;
+      kid2 accepts 1; kid1 finishesConnection: done kid1 count=1;
+      kid2 finishesConnection: done kid2 count=1;
+      turn: order kid2 to accept 1 (the turn knows of both, and takes the lastIdle)`,
   ],
   'accept round: a readable event for an unwatched listener is ignored': [
     {},
-    'arrive 1: unwatch; readable',
+    'connect 1 client: unwatch listener0; listenerReadable',
   ],
   'accept round: a backlog of unknown length is accepted one connection at a time': [
     { startKids: 3, isBacklogLengthKnown: [false] },
-    'come 5: unwatch, order 3 x 1; 3 accepts 1; turn: order 2 x 1',
+    `
+      connect 5 clients + turn: unwatch listener0, order kid3 to accept 1; kid3 accepts 1;
+      turn: order kid2 to accept 1`,
   ],
   'accept round: the first kid to come up is ordered for a waiting connection': [
     { startKids: 2 },
     `
-      begin; turn: watch, spawn 1; turn: spawn 2; turn; come 1: unwatch; 2 says idle 1: up 2;
-      turn: order 2 x 1; 1 says idle 1: up 1; turn`,
+      startWithoutKids; turn: watch listener0, spawn kid1; turn: spawn kid2; turn;
+      connect 1 client + turn: unwatch listener0; kid2 sends idle slots=1: up kid2;
+      turn: order kid2 to accept 1; kid1 sends idle slots=1: up kid1; turn`,
   ],
   'accept round: one kid is spawned per turn, and further turns follow while more are needed': [
     { startKids: 3 },
-    'begin; turn: watch, spawn 1; turn: spawn 2; turn: spawn 3; turn',
+    'startWithoutKids; turn: watch listener0, spawn kid1; turn: spawn kid2; turn: spawn kid3; turn',
   ],
   'accept round: the pool grows up to maxKids while connections wait': [
     { startKids: 1, maxKids: 3 },
-    '1 takes; come 9: spawn 2; turn: spawn 3; turn',
+    'kid1 acceptsNewClient; connect 9 clients + turn: spawn kid2; turn: spawn kid3; turn',
   ],
   'accept round: no kid is spawned while orders to idle kids are open': [
     { startKids: 2, maxKids: 9 },
-    'come 9: unwatch, order 2 x 1, order 1 x 1',
+    'connect 9 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1',
   ],
   'accept round: each order is counted, and each turn with orders counts as a round': [
     { startKids: 3 },
     `
-      come 2: unwatch, order 3 x 1, order 2 x 1; turn; come 1: order 1 x 1;
-      count orders rounds: 3, 2`,
+      connect 2 clients + turn: unwatch listener0, order kid3 to accept 1, order kid2 to accept 1;
+      turn; connect 1 client + turn: order kid1 to accept 1; counters: orders=3, rounds=2`,
   ],
   "accept round: a failed write of another command does not cancel the kid's open order": [
     { startKids: 1 },
     `
-      come 1: unwatch, order 1 x 1; 1 unsent gone; count orders: 1;
-      1 dies: lost 0 and 1 of 1, gone 1; count unanswered: 1`,
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
+      kid1 commandUnsent pipe=gone; counters: orders=1;
+      kid1 dies: lost kid1 connections=0 unanswered=1, gone kid1; counters: unanswered=1`,
   ],
   'accept round: a kid that hangs up gets no more orders, and is replaced': [
     { startKids: 2 },
-    '2 hangup; turn: spawn 3; come 2: unwatch, order 1 x 1',
+    `
+      kid2 hangsUp; turn: spawn kid3;
+      connect 2 clients + turn: unwatch listener0, order kid1 to accept 1`,
   ],
-  'accept round: an invalid line kills its kid immediately': [{}, '1 broke: kill 1 for protocol'],
+  'accept round: an invalid line kills its kid immediately': [
+    {},
+    'kid1 violatesProtocol: kill kid1 reason="protocol"',
+  ],
 })
 
 t.test('status lines: only a valid line that is observed is reported', async (t) => {

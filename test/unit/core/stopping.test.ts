@@ -81,94 +81,115 @@ testScripts({
   'graceful stop: an idle server drains all kids in the next turn': [
     {},
     `
-      stop: unwatch; turn: leave 1, leave 2, closeListener; 1 dies: gone 1;
-      2 dies: gone 2, stopped`,
+      gracefulStop: unwatch listener0;
+      turn: send leave to kid1, send leave to kid2, close listener0; kid1 dies: gone kid1;
+      kid2 dies: gone kid2, serverStopped`,
   ],
   'graceful stop: serves the connections that were waiting when it began, but no later ones': [
     { startKids: 1, maxKids: 1 },
     `
-      1 serves; come 2: unwatch; stop; arrive 5; 1 finishes: done 1 1; turn: order 1 x 1;
-      1 accepts 1; 1 finishes: done 1 1; turn: order 1 x 1; 1 accepts 1;
-      turn: leave 1, backlogReset 5, closeListener; count accepted abandoned: 3, 5`,
+      kid1 acceptsNewClient; turn: watch listener0; connect 2 clients + turn: unwatch listener0;
+      gracefulStop; connect 5 clients; kid1 finishesConnection: done kid1 count=1;
+      turn: order kid1 to accept 1; kid1 accepts 1; kid1 finishesConnection: done kid1 count=1;
+      turn: order kid1 to accept 1; kid1 accepts 1;
+      turn: send leave to kid1, backlogReset count=5, close listener0;
+      counters: accepted=3, abandoned=5`,
   ],
   'graceful stop: an order that is open at its start counts toward the backlog': [
     { startKids: 1, maxKids: 1 },
     `
-      come 1: unwatch, order 1 x 1; stop; arrive 3; turn (its answer is waited for);
-      1 accepts 1; 1 finishes: done 1 1;
-      turn: order 1 x 1 (it may have been answered before the queue was read)`,
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; gracefulStop;
+      connect 3 clients; turn (its answer is waited for); kid1 accepts 1;
+      kid1 finishesConnection: done kid1 count=1;
+      turn: order kid1 to accept 1 (it may have been answered before the queue was read)`,
   ],
   'graceful stop: serves a backlog of unknown length until it is seen empty': [
     { startKids: 1, maxKids: 1, isBacklogLengthKnown: [false] },
     `
-      arrive 3: unwatch; stop; turn: order 1 x 1; 1 accepts 1; 1 finishes: done 1 1;
-      turn: order 1 x 1; 1 accepts 1; 1 finishes: done 1 1; turn: order 1 x 1; 1 accepts 1;
-      1 finishes: done 1 1; turn: leave 1, closeListener`,
+      connect 3 clients: unwatch listener0; gracefulStop; turn: order kid1 to accept 1;
+      kid1 accepts 1; kid1 finishesConnection: done kid1 count=1; turn: order kid1 to accept 1;
+      kid1 accepts 1; kid1 finishesConnection: done kid1 count=1; turn: order kid1 to accept 1;
+      kid1 accepts 1; kid1 finishesConnection: done kid1 count=1;
+      turn: send leave to kid1, close listener0`,
   ],
   'graceful stop: does not mistake a listener in backoff for an empty one': [
     { startKids: 1, maxKids: 1 },
     `
-      come 1: unwatch, order 1 x 1; 1 fails ENFILE: listenerBackoff ENFILE; stop; pass 100;
-      pass 1: order 1 x 1; 1 accepts 1; turn: leave 1, closeListener`,
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
+      kid1 failsToAccept code=ENFILE: listenerBackoff code=ENFILE; gracefulStop; advance 100ms;
+      advance 1ms: order kid1 to accept 1; kid1 accepts 1;
+      turn: send leave to kid1, close listener0`,
   ],
   'graceful stop: after stopTimeout, kids are killed and their connections count as lost': [
     { startKids: 1, maxKids: 1, stopTimeout: 30000 },
     `
-      1 takes; come 4; stop; pass 24999; pass 1: leave 1, backlogReset 4, closeListener; pass 4999;
-      pass 1: kill 1 for stop timeout; 1 dies: lost 1 and 0 of 1, gone 1, stopped`,
+      kid1 acceptsNewClient; connect 4 clients + turn; gracefulStop; advance 24999ms;
+      advance 1ms: send leave to kid1, backlogReset count=4, close listener0; advance 4999ms;
+      advance 1ms: kill kid1 reason="stop timeout";
+      kid1 dies: lost kid1 connections=1 unanswered=0, gone kid1, serverStopped`,
   ],
   'graceful stop: replaces a kid that dies, but does not grow the pool': [
     { startKids: 2, maxKids: 9, readyTimeout: never },
     `
-      come 9: unwatch, order 2 x 1, order 1 x 1; stop; turn; 2 dies: lost 0 and 1 of 2, gone 2;
-      turn: spawn 3; turn`,
+      connect 9 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
+      gracefulStop; turn; kid2 dies: lost kid2 connections=0 unanswered=1, gone kid2;
+      turn: spawn kid3; turn`,
   ],
   "graceful stop: with autoRestart 'off', finishes if the last kid dies before the backlog is served":
     [
       { startKids: 1, maxKids: 1, autoRestart: 'off' },
       `
-      come 3: unwatch, order 1 x 1; stop; 1 dies: lost 0 and 1 of 1, gone 1;
-      turn: backlogReset 3, closeListener, stopped; count unanswered abandoned: 1, 3`,
+      connect 3 clients + turn: unwatch listener0, order kid1 to accept 1; gracefulStop;
+      kid1 dies: lost kid1 connections=0 unanswered=1, gone kid1;
+      turn: backlogReset count=3, close listener0, serverStopped;
+      counters: unanswered=1, abandoned=3`,
     ],
   'quick stop: quits all kids immediately, and kills those still alive after 1 s': [
     { startKids: 2, maxKids: 2 },
     `
-      come 1: unwatch, order 2 x 1; quit: quit 1, quit 2, closeListener; pass 999;
-      pass 1: kill 1 for quick stop, kill 2 for quick stop; 1 dies: gone 1;
-      2 dies: lost 0 and 1 of 2, gone 2, stopped`,
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
+      quickStop: send quit to kid1, send quit to kid2, close listener0; advance 999ms;
+      advance 1ms: kill kid1 reason="quick stop", kill kid2 reason="quick stop";
+      kid1 dies: gone kid1;
+      kid2 dies: lost kid2 connections=0 unanswered=1, gone kid2, serverStopped`,
   ],
   'quick stop: overrides a graceful stop, but not the other way round': [
     { startKids: 1, maxKids: 1 },
     `
-      come 2: unwatch, order 1 x 1; stop; quit: quit 1, closeListener; stop;
-      quit: quit 1 (asked again, it is said again); pass 1000: kill 1 for quick stop`,
+      connect 2 clients + turn: unwatch listener0, order kid1 to accept 1; gracefulStop;
+      quickStop: send quit to kid1, close listener0; gracefulStop;
+      quickStop: send quit to kid1 (asked again, it is said again);
+      advance 1000ms: kill kid1 reason="quick stop"`,
   ],
   'graceful stop: stopTimeout counts from its start, not from `leave`': [
     { startKids: 1, maxKids: 1, stopTimeout: 3000 },
     `
-      come 2: unwatch, order 1 x 1; 1 accepts 1; turn; stop;
-      pass 1999 (a client waits for the only slot); pass 1: leave 1, backlogReset 1, closeListener;
-      pass 999; pass 1: kill 1 for stop timeout`,
+      connect 2 clients + turn: unwatch listener0, order kid1 to accept 1; kid1 accepts 1; turn;
+      gracefulStop; advance 1999ms (a client waits for the only slot);
+      advance 1ms: send leave to kid1, backlogReset count=1, close listener0; advance 999ms;
+      advance 1ms: kill kid1 reason="stop timeout"`,
   ],
   'graceful stop: finishes in the next turn if no kid was spawned yet': [
     {},
-    'begin; stop; turn: closeListener, stopped; turn; quit',
+    'startWithoutKids; gracefulStop; turn: close listener0, serverStopped; turn; quickStop',
   ],
   'quick stop: finishes immediately if no kid was spawned yet': [
     {},
-    'begin; quit: closeListener, stopped',
+    'startWithoutKids; quickStop: close listener0, serverStopped',
   ],
   'graceful stop: during startup, a pending kid first serves the backlog': [
     {},
     `
-      begin; turn: watch, spawn 1; arrive 1: unwatch; stop; turn; 1 says idle 1: up 1;
-      turn: order 1 x 1; 1 accepts 1; turn: leave 1, closeListener`,
+      startWithoutKids; turn: watch listener0, spawn kid1; connect 1 client: unwatch listener0;
+      gracefulStop; turn; kid1 sends idle slots=1: up kid1; turn: order kid1 to accept 1;
+      kid1 accepts 1; turn: send leave to kid1, close listener0`,
   ],
   'draining: a kid that sends `leaving` with an open order may accept, and is not ordered again': [
     { startKids: 1, maxKids: 1, slots: 4, readyTimeout: never },
     `
-      come 1: unwatch, order 1 x 1; 1 says leaving tired: leaving 1 tired; 1 accepts 1;
-      come 5: spawn 2; kids: leaving, pending`,
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
+      kid1 sends leaving reason="tired": leaving kid1 reason="tired"; kid1 accepts 1;
+      connect 5 clients + turn: spawn kid2; kidStates: leaving, pending`,
   ],
 })
 
@@ -177,54 +198,69 @@ const single = { startKids: 1, maxKids: 1 }
 testScripts({
   'graceful stop: also ends a parked server': [
     single,
-    'park: leave 1, unwatch, parked; park; 1 dies: gone 1; stop; turn: closeListener, stopped',
+    `
+      parkServer: send leave to kid1, unwatch listener0, serverParked; parkServer;
+      kid1 dies: gone kid1; gracefulStop; turn: close listener0, serverStopped`,
   ],
   'graceful stop: waits for the answer to an open order, even if the backlog is empty': [
     { ...single, lateAfter: never },
     `
-      come: unwatch, order 1 x 1; shed 1: shed 1; stop; turn; 1 accepts 0;
-      turn: leave 1, closeListener`,
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
+      parentHasShed count=1: shed count=1; gracefulStop; turn; kid1 accepts 0;
+      turn: send leave to kid1, close listener0`,
   ],
   'graceful stop: a park, handover or reload cannot interrupt it': [
     single,
-    'stop: unwatch; park; handOver; reload; turn: leave 1, closeListener; 1 dies: gone 1, stopped',
+    `
+      gracefulStop: unwatch listener0; parkServer; handOverToNewParent; reload;
+      turn: send leave to kid1, close listener0; kid1 dies: gone kid1, serverStopped`,
   ],
   'quick stop: sends nothing to a killed kid': [
     single,
-    '1 kill: kill 1 for asked; quit: unwatch, closeListener',
+    'kid1 killRequested: kill kid1 reason="asked"; quickStop: unwatch listener0, close listener0',
   ],
   'parked server: a starting kid that calls accept() itself gets the whole leaveTimeout': [
     { ...single, takesOrders: false },
-    'begin; turn: spawn 1; park: leave 1, parked; pass 29999; pass 1: kill 1 for stop timeout',
+    `
+      startWithoutKids; turn: spawn kid1; parkServer: send leave to kid1, serverParked;
+      advance 29999ms; advance 1ms: kill kid1 reason="stop timeout"`,
   ],
 })
 
 /** The only kid dies during a stop, while two clients wait. */
-const diesInStop = '1 serves; come 2: unwatch; stop; 1 dies: lost 1 and 0 of 1, gone 1'
-const givesUp = 'turn: backlogReset 2, closeListener, stopped'
+const diesInStop = `
+  kid1 acceptsNewClient; turn: watch listener0; connect 2 clients + turn: unwatch listener0;
+  gracefulStop; kid1 dies: lost kid1 connections=1 unanswered=0, gone kid1`
+const givesUp = 'turn: backlogReset count=2, close listener0, serverStopped'
 
 testScripts({
   'graceful stop: a replacement serves the backlog of a kid that has died': [
     single,
     `
-      ${diesInStop}; turn: spawn 2; turn; 2 says idle 2: up 2; turn: order 2 x 2; 2 accepts 2;
-      turn: leave 2, closeListener; count abandoned: 0`,
+      ${diesInStop}; turn: spawn kid2; turn; kid2 sends idle slots=2: up kid2;
+      turn: order kid2 to accept 2; kid2 accepts 2; turn: send leave to kid2, close listener0;
+      counters: abandoned=0`,
   ],
   'graceful stop: starts no kid if no client waits': [
     single,
-    '1 serves; stop: unwatch; 1 dies: lost 1 and 0 of 1, gone 1; turn: closeListener, stopped',
+    `
+      kid1 acceptsNewClient; turn: watch listener0; gracefulStop: unwatch listener0;
+      kid1 dies: lost kid1 connections=1 unanswered=0, gone kid1;
+      turn: close listener0, serverStopped`,
   ],
   'graceful stop: gives up after one failed start': [
     single,
-    `${diesInStop}; turn: spawn 2; 2 dies: gone 2; ${givesUp}`,
+    `${diesInStop}; turn: spawn kid2; kid2 dies: gone kid2; ${givesUp}`,
   ],
   'graceful stop: gives up if a replacement exits before its first client': [
     single,
-    `${diesInStop}; turn: spawn 2; 2 says idle 1: up 2; 2 dies: gone 2; ${givesUp}`,
+    `
+      ${diesInStop}; turn: spawn kid2; kid2 sends idle slots=1: up kid2; kid2 dies: gone kid2;
+      ${givesUp}`,
   ],
   'graceful stop: a replacement waits for restartDelay': [
     { ...single, restartDelay: 500 },
-    `${diesInStop}; turn; pass 499; pass 1: spawn 2`,
+    `${diesInStop}; turn; advance 499ms; advance 1ms: spawn kid2`,
   ],
   'graceful stop: does not wait for a restartDelay that ends too late': [
     { ...single, restartDelay: 60_000 },
@@ -232,34 +268,42 @@ testScripts({
   ],
   'graceful stop: a frozen pool starts no kid, even after its last one has died': [
     single,
-    `freeze; ${diesInStop}; ${givesUp}`,
+    `freezePool; ${diesInStop}; ${givesUp}`,
   ],
   'graceful stop: a parked server starts no kid': [
     single,
-    `park: leave 1, unwatch, parked; 1 dies: gone 1; arrive 2; stop; ${givesUp}`,
+    `
+      parkServer: send leave to kid1, unwatch listener0, serverParked; kid1 dies: gone kid1;
+      connect 2 clients; gracefulStop; ${givesUp}`,
   ],
   'graceful stop: replaces a kid that recycles, without waiting for its exit': [
     single,
-    '1 serves; come 2: unwatch; stop; 1 says leaving tired: leaving 1 tired; turn: spawn 2',
+    `
+      kid1 acceptsNewClient; turn: watch listener0; connect 2 clients + turn: unwatch listener0;
+      gracefulStop; kid1 sends leaving reason="tired": leaving kid1 reason="tired";
+      turn: spawn kid2`,
   ],
   'graceful stop: with reloadStep 0, a replacement starts only after the exit': [
     { ...single, reloadStep: 0 },
     `
-      1 serves; come 2: unwatch; stop; 1 says leaving tired: leaving 1 tired; turn;
-      1 finishes: done 1 1; 1 dies code 0: gone 1; turn: spawn 2`,
+      kid1 acceptsNewClient; turn: watch listener0; connect 2 clients + turn: unwatch listener0;
+      gracefulStop; kid1 sends leaving reason="tired": leaving kid1 reason="tired"; turn;
+      kid1 finishesConnection: done kid1 count=1; kid1 dies exitCode=0: gone kid1;
+      turn: spawn kid2`,
   ],
 })
 
-const bothDieInStop = 'arrive 1: unwatch; stop; 1 dies: gone 1; 2 dies: gone 2'
+const bothDieInStop =
+  'connect 1 client: unwatch listener0; gracefulStop; kid1 dies: gone kid1; kid2 dies: gone kid2'
 
 testScripts({
   'graceful stop: starts only as many replacements as the backlog needs': [
     { startKids: 2, maxKids: 9 },
-    `${bothDieInStop}; turn: spawn 3; turn`,
+    `${bothDieInStop}; turn: spawn kid3; turn`,
   ],
   'graceful stop: replaces all kids at once for a backlog of unknown length': [
     { startKids: 2, maxKids: 9, isBacklogLengthKnown: [false] },
-    `${bothDieInStop}; turn: spawn 3; turn: spawn 4; turn`,
+    `${bothDieInStop}; turn: spawn kid3; turn: spawn kid4; turn`,
   ],
 })
 

@@ -51,25 +51,37 @@ testScripts({
   'reloadStep all: old kids serve until a second after the last new kid is up': [
     { startKids: 3, maxKids: 3, minKids: 3, reloadStep: 'all', sendsPressureNotices: true },
     `
-      reload; turn: spawn 4; turn: spawn 5; turn: spawn 6;
-      kids: idle, idle, idle, pending, pending, pending; 4 says idle 1; 5 says idle 1; pass 9500;
-      kids: idle, idle, idle, pending, pending, pending (who has said idle is not late); 3 takes;
-      6 says idle 1;
-      turn: closing 1, closing 2, closing 3, watch (old kids announce the end of their connections);
-      2 takes; 2 says park 2 1; pass 990: watch; kids: idle, idle, busy, pending, pending, pending;
-      pass 20: up 4, leaving 1 reload, leave 1, up 5, leaving 2 reload, leave 2, up 6, leaving 3 reload, leave 3, reloaded, unpark 2 stop (no client goes on with the old release);
-      come 3: unwatch, order 6 x 1, order 5 x 1, order 4 x 1`,
+      reload; turn: spawn kid4; turn: spawn kid5; turn: spawn kid6;
+      kidStates: idle, idle, idle, pending, pending, pending; kid4 sends idle slots=1;
+      kid5 sends idle slots=1; advance 9500ms;
+      kidStates: idle, idle, idle, pending, pending, pending (who has said idle is not late);
+      kid3 acceptsNewClient; kid6 sends idle slots=1;
+      turn: send closeAfterResponses to kid1, send closeAfterResponses to kid2,
+        send closeAfterResponses to kid3, watch listener0
+        (old kids announce the end of their connections);
+      kid2 acceptsNewClient; kid2 sends park seq=2 count=1; advance 990ms: watch listener0;
+      kidStates: idle, idle, busy, pending, pending, pending;
+      advance 20ms: up kid4, leaving kid1 reason="reload", send leave to kid1, up kid5,
+        leaving kid2 reason="reload", send leave to kid2, up kid6, leaving kid3 reason="reload",
+        send leave to kid3, reloaded, send closeParked to kid2 reason="stop"
+        (no client goes on with the old release);
+      connect 3 clients + turn: unwatch listener0, order kid6 to accept 1, order kid5 to accept 1,
+        order kid4 to accept 1`,
   ],
   'reloadStep all: the whole reload is rolled back if the last kid fails': [
     { startKids: 3, maxKids: 3, minKids: 3, reloadStep: 'all', sendsPressureNotices: true },
     `
-      reload; turn: spawn 4; turn: spawn 5; turn: spawn 6; 4 says idle 1; 5 says idle 1;
-      6 dies: gone 6, kill 4 for failed reload, kill 5 for failed reload, reloadFailed 6;
-      turn; kids: idle, idle, idle, killed, killed`,
+      reload; turn: spawn kid4; turn: spawn kid5; turn: spawn kid6; kid4 sends idle slots=1;
+      kid5 sends idle slots=1;
+      kid6 dies: gone kid6, kill kid4 reason="failed reload", kill kid5 reason="failed reload",
+        reloadFailed kid6;
+      turn; kidStates: idle, idle, idle, killed, killed`,
   ],
   'reloadStep all: a second `idle` from a ready kid is a protocol violation': [
     { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 'all', sendsPressureNotices: true },
-    'reload; turn: spawn 3; turn: spawn 4; 3 says idle 1; 3 says idle 1: kill 3 for protocol',
+    `
+      reload; turn: spawn kid3; turn: spawn kid4; kid3 sends idle slots=1;
+      kid3 sends idle slots=1: kill kid3 reason="protocol"`,
   ],
 })
 
@@ -78,24 +90,30 @@ const switching = { startKids: 1, maxKids: 1, reloadStep: 'all' } as const
 testScripts({
   'reloadStep all: without an old kid, the switch happens without the 1 s delay': [
     switching,
-    '1 dies: gone 1; reload; turn: spawn 2; 2 says idle 1; turn: up 2, reloaded',
+    `
+      kid1 dies: gone kid1; reload; turn: spawn kid2; kid2 sends idle slots=1;
+      turn: up kid2, reloaded`,
   ],
   'reloadStep all: the 1 s delay before the switch restarts if all new kids die during it': [
     switching,
     `
-      reload; turn: spawn 2; 2 says idle 1; turn: closing 1; 2 dies: gone 2; pass 1000: spawn 3;
-      3 says idle 1; turn: closing 1; pass 999; pass 1: up 3, leaving 1 reload, leave 1, reloaded`,
+      reload; turn: spawn kid2; kid2 sends idle slots=1; turn: send closeAfterResponses to kid1;
+      kid2 dies: gone kid2; advance 1000ms: spawn kid3; kid3 sends idle slots=1;
+      turn: send closeAfterResponses to kid1; advance 999ms;
+      advance 1ms: up kid3, leaving kid1 reason="reload", send leave to kid1, reloaded`,
   ],
   'reloadStep all: a new kid that has been killed is not waited for': [
     { ...switching, startKids: 2, maxKids: 2 },
     `
-      reload; turn: spawn 3; turn: spawn 4; 3 says idle 1; 4 kill: kill 4 for asked;
-      turn: closing 1, closing 2, spawn 5`,
+      reload; turn: spawn kid3; turn: spawn kid4; kid3 sends idle slots=1;
+      kid4 killRequested: kill kid4 reason="asked";
+      turn: send closeAfterResponses to kid1, send closeAfterResponses to kid2, spawn kid5`,
   ],
   'reloadStep all: a kid awaiting the switch may request a shutdown, but not send `idle` twice': [
     switching,
     `
-      reload; turn: spawn 2; 2 says idle 1; 2 says shutdown graceful: shutdownAsked 2;
-      2 says idle 1: kill 2 for protocol`,
+      reload; turn: spawn kid2; kid2 sends idle slots=1;
+      kid2 sends shutdown graceful: shutdownAsked kid2;
+      kid2 sends idle slots=1: kill kid2 reason="protocol"`,
   ],
 })

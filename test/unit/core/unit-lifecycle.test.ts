@@ -13,158 +13,197 @@ const program = {
 
 /** Kid 1 forks the workers 2 and 3, and has loaded. */
 const forked = (rules = '') =>
-  `begin; turn: watch, spawn 1; 1 forks ${rules}: spawn 2; 1 forks: spawn 3; 1 says idle 1 pings`.replace(
-    ' :',
-    ':',
-  )
+  `
+  startWithoutKids; turn: watch listener0, spawn kid1; kid1 forksWorker ${rules}: spawn kid2;
+  kid1 forksWorker: spawn kid3; kid1 sends idle slots=1 supports=pings`.replace(' :', ':')
 /** That unit is up. */
-const running = `${forked()}; 2 opens; 3 opens; pass 100: up 2, up 3, up 1`
+const running = `
+  ${forked()}; kid2 listensAndSendsIdle; kid3 listensAndSendsIdle;
+  advance 100ms: up kid2, up kid3, up kid1`
 
 testScripts({
   "cluster unit with waitReady: is up once the primary has sent 'ready'": [
     program,
     `
-      ${forked('waitReady')}; 2 opens; 3 opens; pass 60000; 1 ready; pass 99; 1 ready (ignored);
-      pass 1: up 2, up 3, up 1`,
+      ${forked('waitReady')}; kid2 listensAndSendsIdle; kid3 listensAndSendsIdle; advance 60000ms;
+      kid1 sendsAppReady; advance 99ms; kid1 sendsAppReady (ignored);
+      advance 1ms: up kid2, up kid3, up kid1`,
   ],
   "cluster unit with waitReady: without the primary's 'ready', it waits for each worker's": [
     program,
     `
-      ${forked('waitReady')}; 2 opens; 3 opens; 2 ready; pass 999; 3 ready; pass 99;
-      pass 1: up 2, up 3, up 1`,
+      ${forked('waitReady')}; kid2 listensAndSendsIdle; kid3 listensAndSendsIdle;
+      kid2 sendsAppReady; advance 999ms; kid3 sendsAppReady; advance 99ms;
+      advance 1ms: up kid2, up kid3, up kid1`,
   ],
   'cluster unit: is not up before its primary has loaded': [
     program,
     `
-      begin; turn: watch, spawn 1; 1 ready (not a unit yet); 1 forks: spawn 2; 2 opens; pass 60000;
-      1 says idle 1; turn: up 2, up 1`,
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 sendsAppReady (not a unit yet);
+      kid1 forksWorker: spawn kid2; kid2 listensAndSendsIdle; advance 60000ms;
+      kid1 sends idle slots=1; turn: up kid2, up kid1`,
   ],
   'cluster unit: a worker that is still loading after 10 s comes up later by itself': [
     program,
-    `${forked()}; 2 opens; 3 listens; pass 9999; pass 1: up 2, up 1; 3 says idle 1: up 3`,
+    `
+      ${forked()}; kid2 listensAndSendsIdle; kid3 startsServing listener0; advance 9999ms;
+      advance 1ms: up kid2, up kid1; kid3 sends idle slots=1: up kid3`,
   ],
   'cluster unit: fails 5 s after its last worker has crashed during the start': [
     program,
     `
-      ${forked()}; 2 exits crashed: gone 2; 3 exits crashed: gone 3; pass 4999;
-      pass 1: unitFailed 1, leave 1; 1 forks: spawn 4, leave 4; 4 exits crashed: gone 4;
-      1 dies: gone 1; turn: unwatch, closeListener, stopped (one attempt only)`,
+      ${forked()}; kid2 exitsAsWorker crashed: gone kid2; kid3 exitsAsWorker crashed: gone kid3;
+      advance 4999ms; advance 1ms: unitFailed kid1, send leave to kid1;
+      kid1 forksWorker: spawn kid4, send leave to kid4; kid4 exitsAsWorker crashed: gone kid4;
+      kid1 dies: gone kid1;
+      turn: unwatch listener0, close listener0, serverStopped (one attempt only)`,
   ],
   'cluster unit: a crash does not count if the primary has already forked a replacement': [
     program,
-    `${running}; 3 exits crashed replaced: gone 3; pass 60000; kids: idle, idle`,
+    `
+      ${running}; kid3 exitsAsWorker crashed replaced: gone kid3; advance 60000ms;
+      kidStates: idle, idle`,
   ],
   'cluster unit: waits for restartDelay, whatever the option kids says': [
     { ...program, minKids: 2, maxKids: 2, restartDelay: 5_000 },
     `
-      ${running}; 1 dies: leave 2, leave 3, gone 1, restartDelayed 1 5000; 2 exits: gone 2;
-      3 exits: gone 3; pass 4999; pass 1: spawn 4`,
+      ${running};
+      kid1 dies: send leave to kid2, send leave to kid3, gone kid1, restartDelayed kid1 5000ms;
+      kid2 exitsAsWorker: gone kid2; kid3 exitsAsWorker: gone kid3; advance 4999ms;
+      advance 1ms: spawn kid4`,
   ],
   'cluster unit: workers may exit after their primary': [
     program,
-    `${running}; 1 dies: leave 2, leave 3, gone 1; 2 ready; 2 exits crashed: gone 2`,
+    `
+      ${running}; kid1 dies: send leave to kid2, send leave to kid3, gone kid1; kid2 sendsAppReady;
+      kid2 exitsAsWorker crashed: gone kid2`,
   ],
   'cluster unit: is replaced when a worker drains by itself, but not when it gets SIGTERM': [
     program,
     `
-      ${running}; 2 says leaving SIGTERM: leaving 2 SIGTERM; turn;
-      3 says leaving tired: leaving 3 tired; turn: spawn 4`,
+      ${running}; kid2 sends leaving reason="SIGTERM": leaving kid2 reason="SIGTERM"; turn;
+      kid3 sends leaving reason="tired": leaving kid3 reason="tired"; turn: spawn kid4`,
   ],
   'cluster unit: a primary at maxConnections keeps serving until its successor is up': [
     { ...program, maxConnections: 1 },
     `
-      ${running}; 1 listens; 2 closes; 3 closes; 1 takes; turn: watch, spawn 4; 4 forks: spawn 5;
-      4 says idle 1; 5 opens; pass 1000: up 5, up 4, leaving 1 maxConnections of its unit, leave 2, leave 3, leave 1`,
+      ${running}; kid1 startsServing listener0; kid2 stopsServing listener0;
+      kid3 stopsServing listener0; kid1 acceptsNewClient; turn: watch listener0, spawn kid4;
+      kid4 forksWorker: spawn kid5; kid4 sends idle slots=1; kid5 listensAndSendsIdle;
+      advance 1000ms: up kid5, up kid4, leaving kid1 reason="maxConnections of its unit",
+        send leave to kid2, send leave to kid3, send leave to kid1`,
   ],
   'cluster unit: a first cluster.fork() after startup drains the other kids': [
     { ...program, startKids: 2, maxKids: 2, startsFirstKidAlone: false },
-    '1 forks: leaving 2 the app forks its own workers, leave 2, spawn 3; 2 dies: gone 2; turn',
+    `
+      kid1 forksWorker: leaving kid2 reason="the app forks its own workers", send leave to kid2,
+        spawn kid3;
+      kid2 dies: gone kid2; turn`,
   ],
   'cluster unit: a first cluster.fork() by a new kid that is up drains all old kids': [
     { ...program, startKids: 2, maxKids: 2, startsFirstKidAlone: false },
     `
-      reload; turn: spawn 3; 3 says idle 1: up 3, leaving 1 reload, leave 1;
-      3 forks: leaving 2 reload, leave 2, reloaded, spawn 4`,
+      reload; turn: spawn kid3;
+      kid3 sends idle slots=1: up kid3, leaving kid1 reason="reload", send leave to kid1;
+      kid3 forksWorker: leaving kid2 reason="reload", send leave to kid2, reloaded, spawn kid4`,
   ],
   'cluster unit: a first cluster.fork() by an old kid does not affect the new generation': [
     program,
-    'reload; turn: spawn 2; 1 forks: spawn 3; kids: idle, pending, pending',
+    'reload; turn: spawn kid2; kid1 forksWorker: spawn kid3; kidStates: idle, pending, pending',
   ],
   'cluster unit with autoRestart off: only the exit of the primary ends the server': [
     { ...program, maxKids: 2, autoRestart: 'off' },
     `
-      ${running}; 2 exits crashed replaced: gone 2; 3 exits: gone 3; 1 succeeded; 1 dies with 0: gone 1;
-      turn: finished 0`,
+      ${running}; kid2 exitsAsWorker crashed replaced: gone kid2; kid3 exitsAsWorker: gone kid3;
+      kid1 succeeds; kid1 dies exitCode=0: gone kid1; turn: allKidsFinished failureCount=0`,
   ],
   'cluster unit with reloadStep 0: its successor starts when its last process has exited': [
     { ...program, reloadStep: 0 },
     `
-      ${running}; reload; turn: leaving 1 reload, leave 2, leave 3, leave 1; 1 dies: gone 1;
-      2 exits: gone 2; turn; 3 exits: gone 3; turn: spawn 4`,
+      ${running}; reload;
+      turn: leaving kid1 reason="reload", send leave to kid2, send leave to kid3,
+        send leave to kid1;
+      kid1 dies: gone kid1; kid2 exitsAsWorker: gone kid2; turn; kid3 exitsAsWorker: gone kid3;
+      turn: spawn kid4`,
   ],
   "cluster unit with reloadStep 'all': clients switch only when the whole new unit is ready": [
     { ...program, reloadStep: 'all' },
     `
-      ${running}; reload; turn: spawn 4; 4 forks: spawn 5; 4 forks: spawn 6; 4 says idle 1; 5 opens;
-      turn; 6 opens; pass 100: closing 1, closing 2, closing 3;
-      pass 1000: up 5, up 6, up 4, leaving 1 reload, leave 2, leave 3, leave 1, reloaded`,
+      ${running}; reload; turn: spawn kid4; kid4 forksWorker: spawn kid5;
+      kid4 forksWorker: spawn kid6; kid4 sends idle slots=1; kid5 listensAndSendsIdle; turn;
+      kid6 listensAndSendsIdle;
+      advance 100ms: send closeAfterResponses to kid1, send closeAfterResponses to kid2,
+        send closeAfterResponses to kid3;
+      advance 1000ms: up kid5, up kid6, up kid4, leaving kid1 reason="reload", send leave to kid2,
+        send leave to kid3, send leave to kid1, reloaded`,
   ],
   'cluster unit: a hurried start times out for the primary, not for each worker': [
     program,
-    `${forked()}; hurry; pass 10000: leave 1, leave 2, leave 3, tooSlow 1`,
+    `
+      ${forked()}; reloadQueued;
+      advance 10000ms: send leave to kid1, send leave to kid2, send leave to kid3,
+        exceededReadyTimeout kid1`,
   ],
   'cluster unit: a frozen pool restarts when no process serves any more': [
     program,
     `
-      ${running}; freeze; 2 exits crashed: gone 2; pass 5000; 3 exits crashed: gone 3;
-      turn: spawn 4`,
+      ${running}; freezePool; kid2 exitsAsWorker crashed: gone kid2; advance 5000ms;
+      kid3 exitsAsWorker crashed: gone kid3; turn: spawn kid4`,
   ],
   'cluster unit: a blocked primary without listeners is logged, not killed': [
     { ...program, slots: 2 },
     `
-      begin; turn: watch, spawn 1; 1 forks: spawn 2; 1 says idle 2 pings; 2 listens; 2 says idle 2;
-      pass 100: up 2, up 1; seconds 41 but 1: ping 1, blocked 1 30000`,
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 forksWorker: spawn kid2;
+      kid1 sends idle slots=2 supports=pings; kid2 startsServing listener0; kid2 sends idle slots=2;
+      advance 100ms: up kid2, up kid1;
+      advanceWithTicks 41000ms blockedKid=1: send ping to kid1, blocked kid1 lasted=30000ms`,
   ],
   'cluster unit: a port that its workers close stays open for 10 s, for another worker': [
     { ...program, appsCallListen: true },
     `
-      ${running}; pass 60000; 2 closes; 3 closes; pass 9999;
-      pass 1: unwatch, shutListener, unserved`,
+      ${running}; advance 60000ms; kid2 stopsServing listener0; kid3 stopsServing listener0;
+      advance 9999ms; advance 1ms: unwatch listener0, shut listener0, unserved listener0`,
   ],
   'cluster unit: a port that only the primary served is shut 1 s after it closes it': [
     { ...program, appsCallListen: true },
     `
-      begin; turn: watch, spawn 1; 1 opens: up 1; 1 forks: spawn 2; pass 1000 (so it is no probe);
-      1 closes; pass 999; pass 1: unwatch, shutListener, unserved`,
+      startWithoutKids; turn: watch listener0, spawn kid1; kid1 listensAndSendsIdle: up kid1;
+      kid1 forksWorker: spawn kid2; advance 1000ms (so it is no probe); kid1 stopsServing listener0;
+      advance 999ms; advance 1ms: unwatch listener0, shut listener0, unserved listener0`,
   ],
   'cluster unit as a canary: a worker that dies early does not count as a failed start': [
     program,
     `
-      ${running}; traffic; check: canaryBegan; turn: spawn 4; 4 forks: spawn 5; 5 exits: gone 5;
-      4 forks: spawn 6; 6 dies: gone 6; 4 dies: gone 4, reloadFailed 4`,
+      ${running}; traffic responses=100; reloadWithCheck: canaryBegan; turn: spawn kid4;
+      kid4 forksWorker: spawn kid5; kid5 exitsAsWorker: gone kid5; kid4 forksWorker: spawn kid6;
+      kid6 dies: gone kid6; kid4 dies: gone kid4, reloadFailed kid4`,
   ],
   'cluster unit as a timed canary: has its own primary, and the pool stays one unit afterwards': [
     { ...program, maxKids: 2 },
     `
-      ${running}; check 1000: canaryBegan; turn: spawn 4; 4 forks: spawn 5; 4 forks: spawn 6;
-      4 says idle 1; 5 opens; 6 opens; pass 100: up 5, up 6, up 4, canaryUp 4;
-      pass 1000: canaryAccepted, spawn 7; turn`,
+      ${running}; reloadWithCanary 1000ms: canaryBegan; turn: spawn kid4;
+      kid4 forksWorker: spawn kid5; kid4 forksWorker: spawn kid6; kid4 sends idle slots=1;
+      kid5 listensAndSendsIdle; kid6 listensAndSendsIdle;
+      advance 100ms: up kid5, up kid6, up kid4, canaryUp kid4;
+      advance 1000ms: canaryAccepted, spawn kid7; turn`,
   ],
   'cluster unit: a worker has neither a start timeout nor a connection limit': [
     { ...program, readyTimeout: 5_000, maxConnections: 1 },
     `
-      ${running}; 3 closes; 1 forks: spawn 4; pass 6000; 2 takes; kids: idle, busy, idle, pending`,
+      ${running}; kid3 stopsServing listener0; kid1 forksWorker: spawn kid4; advance 6000ms;
+      kid2 acceptsNewClient; kidStates: idle, busy, idle, pending`,
   ],
   'cluster unit: the port of workers that have exited stays open for 10 s, for another worker': [
     { ...program, appsCallListen: true },
     `
-      ${running}; pass 60000; 2 exits: gone 2; 3 exits: gone 3; pass 9999;
-      pass 1: unwatch, shutListener, unserved`,
+      ${running}; advance 60000ms; kid2 exitsAsWorker: gone kid2; kid3 exitsAsWorker: gone kid3;
+      advance 9999ms; advance 1ms: unwatch listener0, shut listener0, unserved listener0`,
   ],
   'cluster unit: a replacement fails at its first worker crash while the old unit still serves': [
     program,
     `
-      ${running}; 1 recycle; turn: spawn 4; 4 forks: spawn 5;
-      5 exits crashed: unitFailed 4, leave 4, leave 5, gone 5`,
+      ${running}; kid1 recycleRequested; turn: spawn kid4; kid4 forksWorker: spawn kid5;
+      kid5 exitsAsWorker crashed: unitFailed kid4, send leave to kid4, send leave to kid5,
+        gone kid5`,
   ],
 })

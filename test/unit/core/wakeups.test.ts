@@ -5,31 +5,43 @@ import { testScripts } from './scripts.js'
 const single = { startKids: 1, maxKids: 1 }
 
 testScripts({
-  "core timer: is set for a kid's maxAge": [{ ...single, maxAge: 5_000 }, 'pass 1000; due: 4000'],
+  "core timer: is set for a kid's maxAge": [
+    { ...single, maxAge: 5_000 },
+    'advance 1000ms; nextTurnIn: 4000ms',
+  ],
   "core timer: is set for the switch to the new kids with reloadStep 'all'": [
     { ...single, reloadStep: 'all' },
-    'reload; turn: spawn 2; pass 100; 2 says idle 1; turn: closing 1; pass 950; due: 50',
+    `
+      reload; turn: spawn kid2; advance 100ms; kid2 sends idle slots=1;
+      turn: send closeAfterResponses to kid1; advance 950ms; nextTurnIn: 50ms`,
   ],
   'core timer: is set for the end of the grace period in a stop': [
     single,
-    '1 says adopted 1; stop: unwatch; turn: leave 1, closeListener; due: 1000',
+    `
+      kid1 sends adopted count=1; gracefulStop: unwatch listener0;
+      turn: send leave to kid1, close listener0; nextTurnIn: 1000ms`,
   ],
   'core timer: is set for shutting down a listener that its app has closed': [
     { ...single, appsCallListen: true, isBacklogLengthKnown: [true, true] },
     `
-      begin; turn: watch, watch 1, spawn 1; 1 listens 1; 1 opens: up 1; pass 5000; 1 closes; turn;
-      due: 1000; 1 listens; turn; due: Infinity`,
+      startWithoutKids; turn: watch listener0, watch listener1, spawn kid1;
+      kid1 startsServing listener1; kid1 listensAndSendsIdle: up kid1; advance 5000ms;
+      kid1 stopsServing listener0; turn; nextTurnIn: 1000ms; kid1 startsServing listener0; turn;
+      nextTurnIn: never`,
   ],
   'core timer: is set for the verdict on a canary': [
     single,
     `
-      check 60000: canaryBegan; turn: spawn 2; 2 says idle 1: up 2, canaryUp 2; pass 1000; due: 2000;
-      pass 2000; due: 7000; pass 7000; due: 50000`,
+      reloadWithCanary 60000ms: canaryBegan; turn: spawn kid2;
+      kid2 sends idle slots=1: up kid2, canaryUp kid2; advance 1000ms; nextTurnIn: 2000ms;
+      advance 2000ms; nextTurnIn: 7000ms; advance 7000ms; nextTurnIn: 50000ms`,
   ],
   'core timer: is set for the restart of a crashed canary': [
     single,
     `
-      check 60000: canaryBegan; turn: spawn 2; 2 says idle 1: up 2, canaryUp 2; 1 dies: gone 1;
-      turn: spawn 3; 2 dies: gone 2; turn: spawn 4; pass 1000; 4 dies: gone 4; turn; due: 1000`,
+      reloadWithCanary 60000ms: canaryBegan; turn: spawn kid2;
+      kid2 sends idle slots=1: up kid2, canaryUp kid2; kid1 dies: gone kid1; turn: spawn kid3;
+      kid2 dies: gone kid2; turn: spawn kid4; advance 1000ms; kid4 dies: gone kid4; turn;
+      nextTurnIn: 1000ms`,
   ],
 })
