@@ -10,39 +10,14 @@ import { testScripts } from './scripts.js'
 const readyScenario = (changes = {}) =>
   Scenario.ready({ startKids: 3, ...classicRoundSettings, ...changes })
 
-t.test(
-  'maxOrders 1, lateAfter never: a misbehaving or draining kid blocks further orders until it is reaped',
-  async (t) => {
-    const failures: [string, (scenario: Scenario) => unknown][] = [
-      ['nonsense', (scenario) => scenario.receiveLine(3, 'nonsense')],
-      ['hangup', (scenario) => scenario.dispatch({ type: 'hangup', kid: 3 })],
-      ['leaving', (scenario) => scenario.receiveLine(3, 'leaving tired')],
-    ]
-    for (const [name, fail] of failures) {
-      const scenario = readyScenario()
-      scenario.arriveAndTurn()
-      fail(scenario)
-      t.strictSame(describeOrders(scenario.turn()), [], name)
-      scenario.reap(3)
-      t.strictSame(describeOrders(scenario.turn()), ['2 x 1'], name)
-    }
-  },
-)
-
-t.test(
-  'maxOrders 1, lateAfter never: the listener is watched again only when the backlog is empty and the order answered',
-  async (t) => {
-    const scenario = readyScenario()
-    scenario.arriveAndTurn()
-    scenario.backlogs[0] = 0
-    t.strictSame(effectTypes(scenario.turn()), [], 'the kid has accepted but not reported it yet')
-    scenario.backlogs[0] = 1
-    scenario.answerOrder(3, 1)
-    t.strictSame(effectTypes(scenario.turn()), ['watch'])
-  },
-)
-
 testScripts({
+  'maxOrders 1, lateAfter never: a pending kid gets the order when it comes up': [
+    { startKids: 1, ...classicRoundSettings },
+    `
+      startWithoutKids; turn: watch listener0, spawn kid1;
+      connect 2 clients + turn: unwatch listener0; kid1 sends idle slots=1: up kid1;
+      turn: order kid1 to accept 1`,
+  ],
   'maxOrders 1, lateAfter never: only one order is open, however many connections wait': [
     { startKids: 3, ...classicRoundSettings },
     `
@@ -92,13 +67,6 @@ testScripts({
       turn: order kid2 to accept 1; kid2 accepts 1; turn: order kid1 to accept 1; kid1 accepts 1;
       turn: order kid1 to accept 1; kid1 accepts 1; turn: watch listener0`,
     ],
-  'maxOrders 1, lateAfter never: a pending kid gets the order when it comes up': [
-    { startKids: 1, ...classicRoundSettings },
-    `
-      startWithoutKids; turn: watch listener0, spawn kid1;
-      connect 2 clients + turn: unwatch listener0; kid1 sends idle slots=1: up kid1;
-      turn: order kid1 to accept 1`,
-  ],
   'maxOrders 1, lateAfter never: each listener has its own open order': [
     { startKids: 3, ...classicRoundSettings, isBacklogLengthKnown: [true, true] },
     `
@@ -107,3 +75,35 @@ testScripts({
       kidStates: idle, ordered, ordered`,
   ],
 })
+
+t.test(
+  'maxOrders 1, lateAfter never: a misbehaving or draining kid blocks further orders until it is reaped',
+  async (t) => {
+    const failures: [string, (scenario: Scenario) => unknown][] = [
+      ['nonsense', (scenario) => scenario.receiveLine(3, 'nonsense')],
+      ['hangup', (scenario) => scenario.dispatch({ type: 'hangup', kid: 3 })],
+      ['leaving', (scenario) => scenario.receiveLine(3, 'leaving tired')],
+    ]
+    for (const [name, fail] of failures) {
+      const scenario = readyScenario()
+      scenario.arriveAndTurn()
+      fail(scenario)
+      t.strictSame(describeOrders(scenario.turn()), [], name)
+      scenario.reap(3)
+      t.strictSame(describeOrders(scenario.turn()), ['2 x 1'], name)
+    }
+  },
+)
+
+t.test(
+  'maxOrders 1, lateAfter never: the listener is watched again only when the backlog is empty and the order answered',
+  async (t) => {
+    const scenario = readyScenario()
+    scenario.arriveAndTurn()
+    scenario.backlogs[0] = 0
+    t.strictSame(effectTypes(scenario.turn()), [], 'the kid has accepted but not reported it yet')
+    scenario.backlogs[0] = 1
+    scenario.answerOrder(3, 1)
+    t.strictSame(effectTypes(scenario.turn()), ['watch'])
+  },
+)

@@ -13,53 +13,7 @@ function withOpenOrder(changes = {}): Scenario {
   return scenario
 }
 
-test('deadlines: an idle server has none', async (t) => {
-  const scenario = Scenario.ready()
-  scenario.advance(20_000)
-  t.equal(scenario.state.nextTurnAt, never)
-})
-
-test('deadlines: an order that is answered in time leaves no wakeup behind', async (t) => {
-  const scenario = Scenario.ready({ startKids: 1, maxKids: 1, connectionTimeout: 60_000 })
-  scenario.advance(2_000)
-  scenario.arriveAndTurn()
-  t.ok(
-    scenario.state.nextTurnAt <= scenario.now + 5,
-    'a wakeup is scheduled while the order is open',
-  )
-  scenario.answerOrder(1, 1)
-  scenario.turn()
-  t.equal(
-    scenario.state.nextTurnAt,
-    scenario.now + 60_000,
-    'the next deadline is the connection timeout',
-  )
-})
-
-test('deadlines: overdue kids are listed before they are killed, so that their pipes can be read', async (t) => {
-  const scenario = withOpenOrder()
-  scenario.now += 1_000
-  t.strictSame(scenario.overdue(), [1])
-  scenario.answerOrder(1, 1)
-  t.strictSame(scenario.overdue(), [])
-  t.strictSame(ofType(scenario.turn(), 'kill'), [], 'a pending answer saves the kid')
-})
-
-test('deadlines: a killed kid is no longer overdue', async (t) => {
-  const scenario = withOpenOrder()
-  scenario.receiveLine(1, 'nonsense')
-  scenario.now += 60_000
-  t.strictSame(scenario.overdue(), [])
-  t.strictSame(ofType(scenario.turn(), 'kill'), [])
-})
-
 testScripts({
-  'readyTimeout: a kid that is not up in time is killed': [
-    { readyTimeout: 10000 },
-    `
-      startWithoutKids; turn: watch listener0, spawn kid1; advance 9999ms;
-      advance 1ms: kill kid1 reason="ready timeout"`,
-  ],
   'acceptTimeout: an order is late after lateAfter, and its kid is killed only after acceptTimeout':
     [
       { startKids: 1, maxKids: 1 },
@@ -68,6 +22,12 @@ testScripts({
       kidStates: ordered; advance 1ms; kidStates: late; advance 994ms;
       advance 1ms: kill kid1 reason="accept timeout", spawn kid2`,
     ],
+  'readyTimeout: a kid that is not up in time is killed': [
+    { readyTimeout: 10000 },
+    `
+      startWithoutKids; turn: watch listener0, spawn kid1; advance 9999ms;
+      advance 1ms: kill kid1 reason="ready timeout"`,
+  ],
   'acceptTimeout: a late kid that answers in time is not killed': [
     { startKids: 1, maxKids: 1 },
     `
@@ -120,6 +80,46 @@ testScripts({
       advance 5ms: order kid2 to accept 1, order kid1 to accept 1;
       kidStates: ordered, ordered, late, late`,
   ],
+})
+
+test('deadlines: an idle server has none', async (t) => {
+  const scenario = Scenario.ready()
+  scenario.advance(20_000)
+  t.equal(scenario.state.nextTurnAt, never)
+})
+
+test('deadlines: an order that is answered in time leaves no wakeup behind', async (t) => {
+  const scenario = Scenario.ready({ startKids: 1, maxKids: 1, connectionTimeout: 60_000 })
+  scenario.advance(2_000)
+  scenario.arriveAndTurn()
+  t.ok(
+    scenario.state.nextTurnAt <= scenario.now + 5,
+    'a wakeup is scheduled while the order is open',
+  )
+  scenario.answerOrder(1, 1)
+  scenario.turn()
+  t.equal(
+    scenario.state.nextTurnAt,
+    scenario.now + 60_000,
+    'the next deadline is the connection timeout',
+  )
+})
+
+test('deadlines: overdue kids are listed before they are killed, so that their pipes can be read', async (t) => {
+  const scenario = withOpenOrder()
+  scenario.now += 1_000
+  t.strictSame(scenario.overdue(), [1])
+  scenario.answerOrder(1, 1)
+  t.strictSame(scenario.overdue(), [])
+  t.strictSame(ofType(scenario.turn(), 'kill'), [], 'a pending answer saves the kid')
+})
+
+test('deadlines: a killed kid is no longer overdue', async (t) => {
+  const scenario = withOpenOrder()
+  scenario.receiveLine(1, 'nonsense')
+  scenario.now += 60_000
+  t.strictSame(scenario.overdue(), [])
+  t.strictSame(ofType(scenario.turn(), 'kill'), [])
 })
 
 const program = { startKids: 1, maxKids: 1, drainsOnReadyTimeout: true }

@@ -4,6 +4,15 @@ import t from 'tap'
 import { ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
+testScripts({
+  'kid restart: a pending kid that misses readyTimeout is killed and replaced': [
+    { startKids: 1, maxKids: 2 },
+    `
+      kid1 acceptsNewClient; connect 1 client + turn: spawn kid2; kidStates: busy, pending;
+      advance 10000ms: kill kid2 reason="ready timeout", spawn kid3`,
+  ],
+})
+
 t.test('kid restart: kids that die after accepting are always replaced immediately', async (t) => {
   const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
   for (let kid = 1; kid <= 20; kid++) {
@@ -183,12 +192,6 @@ testScripts({
     `
       startWithoutKids; turn: watch listener0, spawn kid1; turn: spawn kid2; kid1 dies: gone kid1;
       kid2 sends idle slots=1: up kid2; turn: spawn kid3`,
-  ],
-  'kid restart: a pending kid that misses readyTimeout is killed and replaced': [
-    { startKids: 1, maxKids: 2 },
-    `
-      kid1 acceptsNewClient; connect 1 client + turn: spawn kid2; kidStates: busy, pending;
-      advance 10000ms: kill kid2 reason="ready timeout", spawn kid3`,
   ],
   'restart backoff: starts after five early deaths, is reported, and doubles with the next': [
     { startKids: 2, maxKids: 2 },

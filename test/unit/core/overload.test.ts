@@ -16,6 +16,16 @@ function saturatedPool(waitingCount: number, changes = {}): Scenario {
   return scenario
 }
 
+testScripts({
+  'abrupt overload: is reported immediately, and sheds exactly the waiting connections': [
+    { startKids: 1, maxKids: 1, overload: 'abrupt' },
+    `
+      kid1 acceptsNewClient; turn: watch listener0;
+      connect 5 clients + turn: unwatch listener0, overloadBegan, shedConnections count=5;
+      parentHasShed count=5: shed count=5; turn: watch listener0`,
+  ],
+})
+
 t.test('graceful overload: the listener is not watched, and no kid is ordered', async (t) => {
   const scenario = saturatedPool(50)
   t.notOk(scenario.listener().watched)
@@ -179,13 +189,6 @@ testScripts({
       connect 1 client + turn: unwatch listener0, order kid1 to accept 1; advance 1ms;
       kid1 accepts 1; advance 1ms: watch listener0; connect 1 client + turn: unwatch listener0;
       advance 100ms: overloadBegan`,
-  ],
-  'abrupt overload: is reported immediately, and sheds exactly the waiting connections': [
-    { startKids: 1, maxKids: 1, overload: 'abrupt' },
-    `
-      kid1 acceptsNewClient; turn: watch listener0;
-      connect 5 clients + turn: unwatch listener0, overloadBegan, shedConnections count=5;
-      parentHasShed count=5: shed count=5; turn: watch listener0`,
   ],
   'abrupt overload: backs off if the backlog looks non-empty but nothing can be shed': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },

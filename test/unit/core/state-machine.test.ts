@@ -8,37 +8,6 @@ import { needsBacklogLength } from '../../../src/core/state.js'
 import { effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
-t.test(
-  'accept round: the backlog is measured after each answer, and watched only when it is empty',
-  async (t) => {
-    const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
-    scenario.arriveAndTurn(2)
-    t.notOk(scenario.listener().watched)
-    scenario.answerOrder(1, 1)
-    scenario.finishConnection(1)
-    t.strictSame(effectTypes(scenario.turn()), ['order'])
-    scenario.answerOrder(1, 1)
-    t.ok(needsBacklogLength(scenario.state, 0, scenario.now))
-    t.strictSame(effectTypes(scenario.turn()), ['watch'])
-    t.notOk(needsBacklogLength(scenario.state, 0, scenario.now), 'the poller takes over from here')
-  },
-)
-
-t.test('accept round: an order that could not be written is not counted', async (t) => {
-  for (const [why, state, reason] of [
-    ['gone', 'leaving', undefined],
-    ['full', 'killed', 'reads nothing'],
-  ] as const) {
-    const scenario = Scenario.ready({ startKids: 1 })
-    scenario.arriveAndTurn()
-    const effects = scenario.dispatch({ type: 'unsent', kid: 1, reason: why, seq: 1 })
-    t.equal(scenario.kidState(1), state)
-    t.equal(ofType(effects, 'kill')[0]?.reason, reason)
-    t.match(scenario.counters, { orders: 0, unanswered: 0 })
-    t.strictSame(ofType(scenario.reap(1), 'lost'), [])
-  }
-})
-
 testScripts({
   'accept round: one connection orders exactly one kid': [
     { startKids: 4 },
@@ -123,6 +92,37 @@ testScripts({
     {},
     'kid1 violatesProtocol: kill kid1 reason="protocol"',
   ],
+})
+
+t.test(
+  'accept round: the backlog is measured after each answer, and watched only when it is empty',
+  async (t) => {
+    const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
+    scenario.arriveAndTurn(2)
+    t.notOk(scenario.listener().watched)
+    scenario.answerOrder(1, 1)
+    scenario.finishConnection(1)
+    t.strictSame(effectTypes(scenario.turn()), ['order'])
+    scenario.answerOrder(1, 1)
+    t.ok(needsBacklogLength(scenario.state, 0, scenario.now))
+    t.strictSame(effectTypes(scenario.turn()), ['watch'])
+    t.notOk(needsBacklogLength(scenario.state, 0, scenario.now), 'the poller takes over from here')
+  },
+)
+
+t.test('accept round: an order that could not be written is not counted', async (t) => {
+  for (const [why, state, reason] of [
+    ['gone', 'leaving', undefined],
+    ['full', 'killed', 'reads nothing'],
+  ] as const) {
+    const scenario = Scenario.ready({ startKids: 1 })
+    scenario.arriveAndTurn()
+    const effects = scenario.dispatch({ type: 'unsent', kid: 1, reason: why, seq: 1 })
+    t.equal(scenario.kidState(1), state)
+    t.equal(ofType(effects, 'kill')[0]?.reason, reason)
+    t.match(scenario.counters, { orders: 0, unanswered: 0 })
+    t.strictSame(ofType(scenario.reap(1), 'lost'), [])
+  }
 })
 
 t.test('status lines: only a valid line that is observed is reported', async (t) => {

@@ -11,29 +11,6 @@ import {
   type TestKidOptions,
 } from './test-kid.js'
 
-test('kid commands: ping is answered, unknown ones are ignored, and the others are passed on', async (t) => {
-  const kid = new TestKid()
-  kid.send('ping\nfrom a newer release\npressure\nhurry')
-  t.equal(kid.take(), 'pong')
-  t.strictSame(kid.commands, ['pressure', 'hurry'])
-  t.equal(kid.io.timers.size, 0, 'a ping does not wake the kid a second time')
-})
-
-test('command pipe: the kid drains if it ends, fails or carries an overlong line', async (t) => {
-  const table = [
-    ['EOF', 0, ['leave'], false],
-    ['EIO', negatedErrno('EIO'), ['leave'], false],
-    ['EAGAIN', negatedErrno('EAGAIN'), [], true],
-    ['an overlong line', `${'x'.repeat(100)}\n`, ['leave'], true],
-  ] as const
-  for (const [title, input, commands, isWatching] of table) {
-    const kid = new TestKid()
-    kid.io.input.push(input)
-    kid.io.onReadable()
-    t.strictSame([kid.commands, kid.io.isWatching], [commands, isWatching], title)
-  }
-})
-
 test('accept order: ECONNABORTED is retried, and other errors are reported to the parent', async (t) => {
   const aborted = (count: number) => repeat(count, () => 'ECONNABORTED' as const)
   const table = [
@@ -56,6 +33,29 @@ test('accept order: ECONNABORTED is retried, and other errors are reported to th
   const kid = new TestKid()
   kid.order('accept', 1, 9)
   t.equal(kid.take(), 'accepted 1 0', 'a listener that the kid does not have is empty')
+})
+
+test('kid commands: ping is answered, unknown ones are ignored, and the others are passed on', async (t) => {
+  const kid = new TestKid()
+  kid.send('ping\nfrom a newer release\npressure\nhurry')
+  t.equal(kid.take(), 'pong')
+  t.strictSame(kid.commands, ['pressure', 'hurry'])
+  t.equal(kid.io.timers.size, 0, 'a ping does not wake the kid a second time')
+})
+
+test('command pipe: the kid drains if it ends, fails or carries an overlong line', async (t) => {
+  const table = [
+    ['EOF', 0, ['leave'], false],
+    ['EIO', negatedErrno('EIO'), ['leave'], false],
+    ['EAGAIN', negatedErrno('EAGAIN'), [], true],
+    ['an overlong line', `${'x'.repeat(100)}\n`, ['leave'], true],
+  ] as const
+  for (const [title, input, commands, isWatching] of table) {
+    const kid = new TestKid()
+    kid.io.input.push(input)
+    kid.io.onReadable()
+    t.strictSame([kid.commands, kid.io.isWatching], [commands, isWatching], title)
+  }
 })
 
 test('accept order: without a slot limit, the descriptor limit bounds the connections', async (t) => {
