@@ -44,8 +44,8 @@ test('describeMultipleInstances: returns a notice only for an app without an exp
 })
 
 /**
- * `u`: a kid comes up. `x`: the newest of those exits. A digit: so many kids start together and
- * die. `r`: a reload begins. Returns the script with `!` wherever the advice is given.
+ * `up`: a kid comes up. `exit`: the newest of those exits. `7 fail`: so many kids start together
+ * and die. Returns the script with `(advice)` wherever the advice is given.
  */
 function play(script: string): string {
   const [state, detector] = [createState(), new PartialStartDetector()]
@@ -59,29 +59,29 @@ function play(script: string): string {
     const dead = { kid, pid: 1, exit: { code: 1, signal: null }, ending: 'startFailed' as const }
     const advice = detector.onEarlyDeath(dead, app(), state)
     state.kids.delete(kid)
-    return advice === undefined ? '' : '!'
+    return advice === undefined ? '' : ' (advice)'
   }
-  return script.replace(/./g, (step) => {
-    if (step === 'u') spawn('up') && detector.onKidUp(state)
-    if (step === 'x') state.kids.delete(Math.max(...state.kids.keys()))
-    if (step === 'r') generation++
-    const kids = Array.from({ length: Number(step) || 0 }, () => spawn('pending'))
+  return script.replace(/\w[^,]*/g, (step) => {
+    if (step === 'up') spawn('up') && detector.onKidUp(state)
+    if (step === 'exit') state.kids.delete(Math.max(...state.kids.keys()))
+    if (step === 'reload') generation++
+    const kids = Array.from({ length: Number.parseInt(step, 10) || 0 }, () => spawn('pending'))
     return step + kids.map(die).join('')
   })
 }
 
 test('--single advice: is given once, after three kids fail to start while exactly one is up', async (t) => {
   for (const expected of [
-    'u111!111',
-    'u77',
-    'u777!',
-    '1111',
-    'u11u111',
-    'uux1111',
-    'ur1111',
-    'u11xu111!',
+    'up, 1 fails, 1 fails, 1 fails (advice), 1 fails, 1 fails, 1 fails',
+    'up, 7 fail, 7 fail',
+    'up, 7 fail, 7 fail, 7 fail (advice)',
+    '1 fails, 1 fails, 1 fails, 1 fails',
+    'up, 1 fails, 1 fails, up, 1 fails, 1 fails, 1 fails',
+    'up, up, exit, 1 fails, 1 fails, 1 fails, 1 fails',
+    'up, reload, 1 fails, 1 fails, 1 fails, 1 fails',
+    'up, 1 fails, 1 fails, exit, up, 1 fails, 1 fails, 1 fails (advice)',
   ])
-    t.equal(play(expected.replace('!', '')), expected)
+    t.equal(play(expected.replace(' (advice)', '')), expected)
 })
 
 test('--single advice: also names listen(0) if the other kids find a port in use', async (t) => {

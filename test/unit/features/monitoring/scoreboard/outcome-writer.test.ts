@@ -196,17 +196,36 @@ test('OutcomeWriter: a request is in one count at a time, and a stream counts on
   const read = () => {
     const { good, streams, endedStreams, ...waits } = kid.readWithOutcomes().outcomes
     const histograms = [waits.waiting, waits.answered, waits.abandoned]
-    return [good, streams - endedStreams, ...histograms.map((each) => each.slice(0, 3).join(''))]
+    const [waiting, answered, abandoned] = histograms.map((buckets) => [...buckets.slice(0, 3)])
+    return { good, openStreams: streams - endedStreams, waiting, answered, abandoned }
   }
   clock.advance(500)
-  t.strictSame(read(), [0, 0, '300', '000', '000'])
+  t.strictSame(read(), {
+    good: 0,
+    openStreams: 0,
+    waiting: [3, 0, 0],
+    answered: [0, 0, 0],
+    abandoned: [0, 0, 0],
+  })
   Object.assign(events, { sentStatus: 200 })
   clock.advance(500)
-  t.strictSame(read(), [0, 1, '020', '100', '000'])
+  t.strictSame(read(), {
+    good: 0,
+    openStreams: 1,
+    waiting: [0, 2, 0],
+    answered: [1, 0, 0],
+    abandoned: [0, 0, 0],
+  })
   kid.outcomes.endRequest(slow, 'good', clock.now)
   kid.outcomes.endRequest(stream, 'good', clock.now)
   kid.outcomes.endRequest(abandoned, undefined, clock.now)
-  t.strictSame(read(), [2, 0, '000', '110', '010'])
+  t.strictSame(read(), {
+    good: 2,
+    openStreams: 0,
+    waiting: [0, 0, 0],
+    answered: [1, 1, 0],
+    abandoned: [0, 1, 0],
+  })
   clock.advance(250)
   t.equal(clock.timerCount, 0, 'an idle kid is not woken')
 })

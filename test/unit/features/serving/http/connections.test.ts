@@ -57,16 +57,16 @@ function setUp(t: Test, options: HttpOptions = {}, slotMembers: SlotMembers = {}
     await runTurns()
     return pair
   }
-  /** One digit per connection, in order of arrival. */
-  const areOpen = async () => {
+  /** One word per connection, in order of arrival. */
+  const readStates = async () => {
     await runTurns()
-    return pairs.map(({ socket }) => Number(socket.writable)).join('')
+    return pairs.map(({ socket }) => (socket.writable ? 'open' : 'closed')).join(' ')
   }
-  return { clock, held, connections, drain, counts, closeReasons, kidEvents, connect, areOpen }
+  return { clock, held, connections, drain, counts, closeReasons, kidEvents, connect, readStates }
 }
 
 test('too many HTTP connections: those that sent nothing close first, then the longest idle', async (t) => {
-  const { clock, counts, kidEvents, connect, areOpen } = setUp(t)
+  const { clock, counts, kidEvents, connect, readStates } = setUp(t)
   await connect(rawGet('/hold'))
   const reused = await connect(rawGet())
   clock.advance(1)
@@ -76,30 +76,34 @@ test('too many HTTP connections: those that sent nothing close first, then the l
   await pollUntil(() => reused.peer.text.split('done').length === 3)
   await connect()
   const steps = [
-    [1, '1110111'],
-    [2, '1100011'],
-    [9, '1000011'],
+    [1, 'open open open closed open open open'],
+    [2, 'open open closed closed closed open open'],
+    [9, 'open closed closed closed closed open open'],
   ] as const
   for (const [excess, expected] of steps) {
     kidEvents.closeExcess(excess)
-    t.equal(await areOpen(), expected)
+    t.equal(await readStates(), expected)
   }
   t.equal(counts.cut, 2, 'only the silent ones count as cut off')
 })
 
 test('drainGrace: idle connections close when it expires, and new ones after a second of silence', async (t) => {
-  const { clock, held, drain, kidEvents, connect, areOpen } = setUp(t, { drainGrace: 300 })
+  const { clock, held, drain, kidEvents, connect, readStates } = setUp(t, { drainGrace: 300 })
   await connect(rawGet())
   await connect()
   const busy = await connect(rawGet('/hold'))
   drain.abort()
   kidEvents.unpark()
   clock.advance(299)
-  t.equal(await areOpen(), '111', 'the parent cannot cut short an explicit drainGrace')
+  t.equal(
+    await readStates(),
+    'open open open',
+    'the parent cannot cut short an explicit drainGrace',
+  )
   clock.advance(1)
-  t.equal(await areOpen(), '011')
+  t.equal(await readStates(), 'closed open open')
   clock.advance(1_000)
-  t.equal(await areOpen(), '001')
+  t.equal(await readStates(), 'closed closed open')
   held[0]?.end()
   await pollUntil(() => busy.peer.closed)
   t.match(busy.peer.text, /Connection: close/)
@@ -115,7 +119,7 @@ const lateResponseRows = [
 ] as const
 for (const [when, options, parking, openMs] of lateResponseRows) {
   test(`drain: ${when}, a connection stays open for ${openMs} ms after a late response`, async (t) => {
-    const { clock, held, drain, kidEvents, connect, areOpen } = setUp(t, options, { parking })
+    const { clock, held, drain, kidEvents, connect, readStates } = setUp(t, options, { parking })
     await connect(rawGet('/hold'))
     held[0]?.write('begun')
     drain.abort()
@@ -124,21 +128,21 @@ for (const [when, options, parking, openMs] of lateResponseRows) {
     held[0]?.end()
     await runTurns()
     clock.advance(Math.max(0, openMs - 1))
-    t.equal(await areOpen(), '1')
+    t.equal(await readStates(), 'open')
     clock.advance(100)
-    t.equal(await areOpen(), '0')
+    t.equal(await readStates(), 'closed')
   })
 }
 
 test('HTTP timeouts: pause while the kid is blocked, and their check also removes closed sockets', async (t) => {
-  const { clock, connections, counts, connect, areOpen } = setUp(t, { headersTimeout: 4_000 })
+  const { clock, connections, counts, connect, readStates } = setUp(t, { headersTimeout: 4_000 })
   let emptyCount = 0
   connections.onEmpty = () => emptyCount++
   const [first, second] = [await connect('GET'), await connect()]
   clock.advance(1_000)
   clock.now += 11_000
   clock.advance(2_000)
-  t.equal(await areOpen(), '11')
+  t.equal(await readStates(), 'open open')
   clock.advance(1_000)
   await pollUntil(() => first.peer.closed && connections.count === 1)
   t.match(first.peer.text, /^HTTP\/1.1 408 /)
@@ -174,30 +178,30 @@ for (const [request, afterMs, hasGivenUp] of disconnects) {
 }
 
 test('server.timeout: closes a running request and an idle connection, but not a relayed request', async (t) => {
-  const { connect, areOpen } = setUp(t)
+  const { connect, readStates } = setUp(t)
   for (const path of ['/hold', '/', '/relay']) (await connect(rawGet(path))).socket.emit('timeout')
-  t.equal(await areOpen(), '001')
+  t.equal(await readStates(), 'closed closed open')
 })
 
 test("server.timeout: the app's listener decides about an idle connection", async (t) => {
-  const { connect, areOpen } = setUp(t)
+  const { connect, readStates } = setUp(t)
   const { socket } = await connect(rawGet())
   const sockets: unknown[] = []
   Reflect.get(socket, 'server').on('timeout', (each: unknown) => sockets.push(each))
   socket.emit('timeout')
   t.ok(sockets[0] === socket)
-  t.equal(await areOpen(), '1')
+  t.equal(await readStates(), 'open')
 })
 
 test('keep-alive: an idle connection with a PROXY header stays open for 950 s', async (t) => {
-  const { clock, connect, areOpen } = setUp(t, {}, { peerKind: 'proxyProtocol' })
+  const { clock, connect, readStates } = setUp(t, {}, { peerKind: 'proxyProtocol' })
   const { socket, peer } = await connect(rawGet())
   t.match(peer.text, /Keep-Alive: timeout=950/)
   socket.emit('timeout')
   clock.advance(949_000)
-  t.equal(await areOpen(), '1')
+  t.equal(await readStates(), 'open')
   clock.advance(1_000)
-  t.equal(await areOpen(), '0')
+  t.equal(await readStates(), 'closed')
 })
 
 test('keep-alive: a connection is closed after a long wait, except on its first request', async (t) => {

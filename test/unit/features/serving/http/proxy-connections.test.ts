@@ -15,11 +15,11 @@ test('proxy connections: after repeated short waits, one is closed if another is
   const now = performance.now() + 6_000
   const [busy, idle] = [connection(), connection(1)]
   for (const each of [busy, idle]) proxies.add(each)
-  const closes = (waits: number[]) =>
-    waits.map((ms) => Number(proxies.exceedsProxyLimit(ms > 0, 2, now))).join('')
-  t.equal(closes([0, 0, 0, 1, 1, 1, 0]), '0000011')
+  const decide = (waitsMs: number[]) =>
+    waitsMs.map((ms) => (proxies.exceedsProxyLimit(ms > 0, 2, now) ? 'close' : 'keep')).join(' ')
+  t.equal(decide([0, 0, 0, 1, 1, 1, 0]), 'keep keep keep keep keep close close')
   proxies.delete(idle)
-  t.equal(closes([0]), '0')
+  t.equal(decide([0]), 'keep')
 })
 
 /** A policy past its warm-up, and a function that runs requests and counts the closes. */

@@ -219,20 +219,24 @@ test('HTTP/1 relay: after an Upgrade, all bytes pass unchanged in both direction
 test('tunnel pool: keeps the 4 most recently used tunnels, for 10 s', async (t) => {
   const clock = new FakeClock(t, { timersOnly: true })
   const { tunnels, send, exchange } = setUp(t)
-  const areOpen = async () => {
+  const readStates = async () => {
     await runTurns()
-    return tunnels.map(({ readableEnded }) => Number(!readableEnded)).join('')
+    return tunnels.map(({ readableEnded }) => (readableEnded ? 'closed' : 'open')).join(' ')
   }
   for (const owner of [1, 2, 3, 4, 1]) await exchange(`/${owner}`)
-  t.equal(await areOpen(), '1111')
+  t.equal(await readStates(), 'open open open open')
   clock.advance(9_999)
   await exchange('/5')
-  t.equal(await areOpen(), '10111')
+  t.equal(await readStates(), 'open closed open open open')
   await send(head('GET /3'))
   clock.advance(9_999)
-  t.equal(await areOpen(), '10111')
+  t.equal(await readStates(), 'open closed open open open')
   clock.advance(1)
-  t.equal(await areOpen(), '00100', 'a tunnel that is in use stays open')
+  t.equal(
+    await readStates(),
+    'closed closed open closed closed',
+    'a tunnel that is in use stays open',
+  )
 })
 
 test('tunnel pool: all tunnels close with their client, and nothing is retried', async (t) => {

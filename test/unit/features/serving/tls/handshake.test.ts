@@ -96,22 +96,24 @@ test(
     const clients = [await connectTls(), await connectPlain(), await connectPlain()]
     clients.push(await connectPlain())
     clients[3]?.write('\x16\x03')
-    const expectOpen = async (expected: string) => {
-      const areOpen = () => clients.map((each) => Number(!each.resume().closed)).join('')
+    const expectStates = async (expected: string) => {
+      const readStates = () =>
+        clients.map((each) => (each.resume().closed ? 'closed' : 'open')).join(' ')
       await runTurns()
-      await pollUntil(() => areOpen() <= expected)
-      t.equal(areOpen(), expected)
+      // 'closed' sorts before 'open', so closing too many also ends the wait.
+      await pollUntil(() => readStates() <= expected)
+      t.equal(readStates(), expected)
     }
     t.equal(seen.parked, 4, 'a handshake holds no slot')
     kidEvents.closeExcess(1)
     kidEvents.unpark()
     clock.advance(999)
-    await expectOpen('1011')
+    await expectStates('open closed open open')
     clock.advance(1)
-    await expectOpen('1001')
+    await expectStates('open closed closed open')
     await pollUntil(() => seen.log.length === 2)
     clock.advance(4_000)
-    await expectOpen('1000')
+    await expectStates('open closed closed closed')
     const timeout = 'the handshake did not finish within handshakeTimeout'
     t.strictSame([seen.log, seen.cut], [['it disconnected', 'it disconnected', timeout], 1])
   },

@@ -38,13 +38,19 @@ test('averageTimeoutMs: is a moving average that ignores waits below 250 ms', as
 })
 
 test('shouldSkipRequest: skips all reads, all clients that gave up, or nothing, depending on the rule', async (t) => {
-  const skips = (['reads', 'given up', 'none'] as const).map((rule) =>
-    [false, true].flatMap((isWrite) =>
-      [true, false].map((hasGivenUp) => Number(shouldSkipRequest(rule, { isWrite, hasGivenUp }))),
-    ),
-  )
-  t.strictSame(
-    skips.map((row) => row.join('')),
-    ['1100', '1010', '0000'],
-  )
+  const requests = Object.entries({
+    readGivenUp: { isWrite: false, hasGivenUp: true },
+    otherRead: { isWrite: false, hasGivenUp: false },
+    writeGivenUp: { isWrite: true, hasGivenUp: true },
+    otherWrite: { isWrite: true, hasGivenUp: false },
+  })
+  const skippedByRule = (['reads', 'given up', 'none'] as const).map((rule) => [
+    rule,
+    requests.filter(([, request]) => shouldSkipRequest(rule, request)).map(([name]) => name),
+  ])
+  t.strictSame(Object.fromEntries(skippedByRule), {
+    reads: ['readGivenUp', 'otherRead'],
+    'given up': ['readGivenUp', 'writeGivenUp'],
+    none: [],
+  })
 })
