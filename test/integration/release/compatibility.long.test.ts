@@ -11,6 +11,7 @@ import {
   buildRelease,
   currentCheckout,
   firstRelease,
+  nameRelease,
   releases,
   sampleReleases,
   skipWithoutHistory,
@@ -79,10 +80,10 @@ test('compatibility: the public surface of every release still exists, except fo
     const lines = [...(await listPublicSurface(t, folder)), ...listLogLines(folder)]
     t.ok(
       lines.length > (commit === firstRelease ? 600 : 1_500),
-      `${commit} offers ${lines.length} things`,
+      `${nameRelease(commit)} offers ${lines.length} things`,
     )
     surfaces.set(
-      commit,
+      nameRelease(commit),
       lines.filter((line) => !removedNames.has(line) && !hasChangedAfterFirstRelease(commit, line)),
     )
   }
@@ -91,9 +92,9 @@ test('compatibility: the public surface of every release still exists, except fo
     ...(await listPublicSurface(t, currentCheckout, [...surfaces.values()].flat())),
     ...listStrings(currentCheckout),
   ])
-  for (const [commit, lines] of surfaces) {
+  for (const [release, lines] of surfaces) {
     const missingLines = lines.filter((line) => !currentSurface.has(line))
-    t.same(missingLines, [], `nothing from the surface of ${commit} is missing`)
+    t.same(missingLines, [], `nothing from the surface of ${release} is missing`)
   }
   const reappearedNames = [...removedNames].filter((line) => currentSurface.has(line))
   t.same(reappearedNames, [], 'every intentional removal is still removed')
@@ -120,7 +121,7 @@ test('compatibility: the types of every release still exist, except for intentio
         (change) => !isIntentional(change) && !hasChangedAfterFirstRelease(commit, change),
       ),
       [],
-      `the types of ${commit}`,
+      `the types of ${nameRelease(commit)}`,
     )
   }
 })
@@ -132,7 +133,7 @@ test('compatibility: conform --only accepts every title of every release', {
     const args = ['grep', '-hE', "^ +title: '", commit, '--', 'src/*conform*']
     const source = execFileSync('git', args, { cwd: currentCheckout, encoding: 'utf8' })
     const titles = [...source.matchAll(/'(.+)'/g)].map(([, title = '']) => title)
-    t.ok(titles.length > 25, `${commit} has ${titles.length} titles`)
+    t.ok(titles.length > 25, `${nameRelease(commit)} has ${titles.length} titles`)
     t.same(
       titles.filter((title) => selectCases(title).length === 0),
       [],

@@ -15,6 +15,7 @@ import {
   cliPathOf,
   currentCheckout,
   install,
+  nameRelease,
   releases,
   sampleReleases,
   skipWithoutHistory,
@@ -79,7 +80,7 @@ test('removed installation: the server keeps serving and answers ctl, even witho
 })
 
 for (const commit of sampleReleases(releases)) {
-  test(`replaced installation: ${commit} and this release can overwrite each other while one is running`, {
+  test(`replaced installation: ${nameRelease(commit)} and this release can overwrite each other while one is running`, {
     skip: skipWithoutHistory,
   }, async (t) => {
     const oldRelease = buildRelease(commit)

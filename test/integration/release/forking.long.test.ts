@@ -12,10 +12,11 @@ import {
   cliPathOf,
   currentCheckout,
   install,
+  nameRelease,
   skipWithoutHistory,
 } from './releases.js'
 
-test('upgrade: a node:cluster app upgrades from 22686495, and then again, without a failed request', {
+test(`upgrade: a node:cluster app upgrades from ${nameRelease('22686495')}, and then again, without a failed request`, {
   skip: skipWithoutHistory,
 }, async (t) => {
   const path = join.bind(undefined, shortTempDirectory(t))

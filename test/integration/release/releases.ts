@@ -35,6 +35,31 @@ export const releases = [
   'bbf4bba0',
 ] as const
 
+type ReleasedCommit = (typeof releases)[number]
+
+const versionByCommit: Readonly<Record<ReleasedCommit, string>> = {
+  cd861ca: '0.1.0',
+  ed51a5a: '0.1.0',
+  '7660b66': '0.2.0',
+  '22686495': '0.2.0',
+  d96444e4: '0.2.0',
+  '5ebef7ef': '0.2.0',
+  '9df8080e': '0.3.0',
+  '35bf462c': '0.4.0',
+  '45a407e8': '0.5.0',
+  '6969163e': '0.6.0',
+  '6bff1324': '0.7.0',
+  '40f2dc48': '0.8.0',
+  bbf4bba0: '0.9.0',
+}
+
+/** A release's name in test titles: its version, and its commit too if others share the version. */
+export function nameRelease(commit: ReleasedCommit): string {
+  const version = versionByCommit[commit]
+  const isShared = releases.some((other) => other !== commit && versionByCommit[other] === version)
+  return isShared ? `${version} (${commit})` : version
+}
+
 /**
  * Of the releases for which a test repeats, the oldest and the newest, because each must be built.
  * `npm run suite -- release` sets ALL_RELEASES=1.
@@ -81,7 +106,7 @@ export function extractRelease(commit: string, folder: string, pathspecs: string
  * Returns the directory of a release, built by its own build script. The first call takes half a
  * minute.
  */
-export function buildRelease(commit: (typeof releases)[number]): string {
+export function buildRelease(commit: ReleasedCommit): string {
   const folder = join(currentCheckout, '.tap/released', commit)
   if (existsSync(folder)) return folder
   // Build in a temporary directory, because another run may be doing the same.

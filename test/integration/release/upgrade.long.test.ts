@@ -21,6 +21,7 @@ import {
   currentCheckout,
   firstRelease,
   install,
+  nameRelease,
   releases,
   sampleReleases,
   skipWithoutHistory,
@@ -57,7 +58,7 @@ const storeHandler = `export default async (socket, { store }) => {
 }\n`
 
 // The first release cannot read today's handover, so there is no way back to it.
-test(`upgrade: from ${firstRelease} to this release, without a failed client`, {
+test(`upgrade: from ${nameRelease(firstRelease)} to this release, without a failed client`, {
   skip: skipWithoutHistory,
 }, async (t) => {
   const deploy = new ReleaseDirectory(t, {
@@ -81,7 +82,7 @@ test(`upgrade: from ${firstRelease} to this release, without a failed client`, {
 })
 
 for (const commit of laterReleases) {
-  test(`upgrade: from ${commit} to this release and back, without a failed client`, {
+  test(`upgrade: from ${nameRelease(commit)} to this release and back, without a failed client`, {
     skip: skipWithoutHistory,
   }, async (t) => {
     const oldRelease = buildRelease(commit)
@@ -159,7 +160,7 @@ const apps: Record<string, [text: string, flags: string[], ask: (run: CliRun) =>
 
 for (const commit of laterReleases) {
   for (const [name, [text, flags, ask]] of Object.entries(apps)) {
-    const title = `mixed releases (${name}): the app, the server and ctl may each be ${commit} or this release`
+    const title = `mixed releases (${name}): the app, the server and ctl may each be ${nameRelease(commit)} or this release`
     test(title, { skip: skipWithoutHistory }, async (t) => {
       for (const [server, app] of [
         [currentCheckout, buildRelease(commit)],
