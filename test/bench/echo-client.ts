@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { root } from '../integration/docs/pages.js'
+import { root } from '../docs-generator/pages.js'
 import { clientCount, type RunningLoad, runLoadGenerator } from './wrk.js'
 
 const program = join(root, '.results/echo-client')

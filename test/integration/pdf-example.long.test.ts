@@ -2,13 +2,13 @@
 
 import { readdirSync } from 'node:fs'
 import t, { type Test } from 'tap'
+import { readText, root } from '../docs-generator/pages.js'
 import { sendRequest } from '../support/clients/http.js'
 import { shortTempDirectory } from '../support/harness/addresses.js'
 import { pollUntilEmpty } from '../support/harness/final-checks.js'
 import { skipIfMissing } from '../support/harness/peers.js'
 import { childPids, isAlive, killAll, signal } from '../support/harness/processes.js'
 import { CliRun, runForStdout } from '../support/harness/run.js'
-import { readText, root } from './docs/pages.js'
 
 const options = { skip: skipIfMissing('chromium'), timeout: 240_000 }
 

@@ -3,7 +3,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { root } from '../../integration/docs/pages.js'
+import { root } from '../../docs-generator/pages.js'
 import { type Bench, rotate } from '../bench.js'
 import type { App } from '../candidates.js'
 import {

@@ -9,7 +9,7 @@ import {
   readTotalCost,
   schedulingCostBetween,
 } from '../../../src/system/processes/scheduling-counters.js'
-import { root } from '../../integration/docs/pages.js'
+import { root } from '../../docs-generator/pages.js'
 import { type Bench, rotate } from '../bench.js'
 import type { App } from '../candidates.js'
 import { compileEchoClient, runEchoClient } from '../echo-client.js'

@@ -1,6 +1,6 @@
 /** Renders the tables that compare ways to serve TCP. Pure. */
 
-import { markdownTable, wrapText } from '../../integration/docs/markdown.js'
+import { markdownTable, wrapText } from '../../docs-generator/markdown.js'
 import {
   type ClassicRow,
   type ClassicTable,

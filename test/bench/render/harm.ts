@@ -1,6 +1,6 @@
 /** Renders a summary of the harm matrix, and the cases that show harm or were repeated. Pure. */
 
-import { markdownTable, wrapText } from '../../integration/docs/markdown.js'
+import { markdownTable, wrapText } from '../../docs-generator/markdown.js'
 import { judgeCase, verdicts } from '../harm-verdict.js'
 import type { Results } from '../results.js'
 import { connectionsOf, harmScenario, workloadSeconds, workloads } from '../workloads.js'

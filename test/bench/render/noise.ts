@@ -1,6 +1,6 @@
 /** Renders the control of a section. Pure. */
 
-import { wrapText } from '../../integration/docs/markdown.js'
+import { wrapText } from '../../docs-generator/markdown.js'
 import { isQuiet, maxNoise, type Noise } from '../noise.js'
 import type { SectionResults } from '../results.js'
 import { formatNumber } from './samples.js'

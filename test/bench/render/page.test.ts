@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { root } from '../../integration/docs/pages.js'
+import { root } from '../../docs-generator/pages.js'
 import { clientTables, rowScenario } from '../classic-servers.js'
 import { maxNoise } from '../noise.js'
 import { fullPlan, quickPlan } from '../plan.js'

@@ -1,6 +1,6 @@
 /** Renders everything that a run writes into the manual and the README. Pure. */
 
-import { markdownTable, wrapText } from '../../integration/docs/markdown.js'
+import { markdownTable, wrapText } from '../../docs-generator/markdown.js'
 import {
   mainServers,
   type Results,

@@ -1,7 +1,7 @@
 /** Renders the two benchmarks that have a column for each size of the pool. Pure. */
 
 import { percentile } from '../../../src/tools/herd/statistics/statistics.js'
-import { markdownTable, wrapText } from '../../integration/docs/markdown.js'
+import { markdownTable, wrapText } from '../../docs-generator/markdown.js'
 import { type Results, type Server, serverNames } from '../results.js'
 import { herdServers, parentServers, poolScenario } from '../scenarios.js'
 import { formatNumber, formatQuartiles, listServers, Series } from './samples.js'

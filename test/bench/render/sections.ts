@@ -1,6 +1,6 @@
 /** Renders the results of each benchmark as Markdown. Pure. */
 
-import { markdownTable, wrapText } from '../../integration/docs/markdown.js'
+import { markdownTable, wrapText } from '../../docs-generator/markdown.js'
 import { floodScenario, lineKinds, pinoHttpLines } from '../line-kinds.js'
 import {
   measuredServers,

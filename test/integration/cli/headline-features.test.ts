@@ -3,10 +3,10 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
+import { root } from '../../docs-generator/pages.js'
 import { DeployDirectory, handlerSource, ServerUnderLoad } from '../../support/harness/deploy.js'
 import { isAlive, waitUntil } from '../../support/harness/processes.js'
 import { CliRun } from '../../support/harness/run.js'
-import { root } from '../docs/pages.js'
 import { Reader } from '../docs/reader.js'
 
 test('herd lab: measures more context switches in a herd than in a blocking accept', async (t) => {

@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { test } from 'tap'
 import ts from 'typescript'
-import { readText, root } from './pages.js'
+import { readText, root } from '../../docs-generator/pages.js'
 
 const page = readText('docs/reference/api.md')
 const entries = Object.entries<{ types?: string; default: string }>(

@@ -7,10 +7,10 @@
 import { chmodSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { pages, root } from '../../docs-generator/pages.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
 import { withTimeout } from '../../support/harness/processes.js'
 import { CliRun } from '../../support/harness/run.js'
-import { pages, root } from './pages.js'
 
 /** How many blocks run concurrently. */
 const concurrency = 3

@@ -27,10 +27,14 @@ import {
 } from '../../../src/protocol/limits.js'
 import { MAX_LINGER_BYTES } from '../../../src/protocol/linger-limit.js'
 import { parseStatus } from '../../../src/protocol/statuses.js'
+import {
+  generatorByPath,
+  statesSource,
+  unionMemberComments,
+} from '../../docs-generator/generated-pages.js'
+import { readHerdSeries } from '../../docs-generator/herd-plot.js'
+import { indexPage, manualPages, pages, readText, root } from '../../docs-generator/pages.js'
 import { settingsWith } from '../../support/harness/core-settings.js'
-import { generatorByPath, statesSource, unionMemberComments } from './generated-pages.js'
-import { readHerdSeries } from './herd-plot.js'
-import { indexPage, manualPages, pages, readText, root } from './pages.js'
 import { appGuidePages } from './tutorial-steps.js'
 
 for (const [path, generate] of Object.entries(generatorByPath)) {

@@ -4,11 +4,11 @@ import { existsSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import t, { type Test } from 'tap'
 import { parse as parseYaml } from 'yaml'
+import { root } from '../../docs-generator/pages.js'
 import { resolveEndpoint } from '../../support/clients/tcp.js'
 import { freePort, isListening } from '../../support/harness/addresses.js'
 import { nginxConfig, skipIfMissing, startPeer } from '../../support/harness/peers.js'
 import { waitUntil } from '../../support/harness/processes.js'
-import { root } from './pages.js'
 import { Reader } from './reader.js'
 import {
   appGuidePages,

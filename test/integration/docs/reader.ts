@@ -3,12 +3,12 @@
 import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Test } from 'tap'
+import { root } from '../../docs-generator/pages.js'
 import { freePorts, shortTempDirectory } from '../../support/harness/addresses.js'
 import { waitUntil, withTimeout } from '../../support/harness/processes.js'
 import { CliRun } from '../../support/harness/run.js'
 import { cliPath } from '../../support/harness/test-process.js'
 import { asOrdinaryUser, makeUserDirectory } from '../cli/user-session.js'
-import { root } from './pages.js'
 
 const commandTimeoutMs = 120_000
 const guidePorts = ['3000', '3001', '8000', '8001', '8443']

@@ -4,8 +4,8 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { strategyNames } from '../../../src/tools/herd/strategies.js'
+import { root } from '../../docs-generator/pages.js'
 import { skipIfMissing } from '../../support/harness/peers.js'
-import { root } from './pages.js'
 import { Reader } from './reader.js'
 
 const readme = readFileSync(join(root, 'README.md'), 'utf8')

@@ -3,9 +3,9 @@
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { root } from '../../docs-generator/pages.js'
 import { skipIfMissing } from '../../support/harness/peers.js'
 import { waitUntil } from '../../support/harness/processes.js'
-import { root } from './pages.js'
 import { Reader } from './reader.js'
 import { parseSteps } from './tutorial-steps.js'
 

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { guidePages, root } from './pages.js'
+import { guidePages, root } from '../../docs-generator/pages.js'
 
 /** The pages of the guide for the owner of an app. The other three have tests of their own. */
 export const appGuidePages: readonly string[] = guidePages.filter(

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { root } from '../../integration/docs/pages.js'
+import { root } from '../../docs-generator/pages.js'
 import { findProgram } from '../../support/harness/peers.js'
 import { debianRootfs } from './debian-rootfs.js'
 

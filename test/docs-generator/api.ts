@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
-import { exitCodes } from '../../../src/common/errors.js'
+import { exitCodes } from '../../src/common/errors.js'
 import { type Declaration, type Export, overloadsOf, SourceIndex } from './exports.js'
 import { markdownTable, wrapText } from './markdown.js'
 

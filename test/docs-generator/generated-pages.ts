@@ -1,16 +1,16 @@
 /** Generates the pages and sections of the manual that are derived from the source. */
 
-import { cliOnlyFlags } from '../../../src/cli/flags.js'
-import { variableName } from '../../../src/cli/variable-names.js'
-import { allowedNextStages } from '../../../src/core/kids/stages.js'
-import { describeDefault } from '../../../src/options/auto.js'
+import { cliOnlyFlags } from '../../src/cli/flags.js'
+import { variableName } from '../../src/cli/variable-names.js'
+import { allowedNextStages } from '../../src/core/kids/stages.js'
+import { describeDefault } from '../../src/options/auto.js'
 import {
   getOptionDefinition,
   hookNames,
   type OptionName,
   optionNames,
   textOptionNames,
-} from '../../../src/options/registry.js'
+} from '../../src/options/registry.js'
 import { apiDoc } from './api.js'
 import { drawHerdPlot } from './herd-plot.js'
 import { markdownTable } from './markdown.js'

@@ -1,8 +1,8 @@
 /** Draws docs/herd.svg from the table in performance.md, with the lab's own plotting code. */
 
-import { drawLinePlot, type Series } from '../../../src/tools/herd/show/plots/line-plot.js'
-import { renderSvg } from '../../../src/tools/herd/show/plots/plot.js'
-import { formatNumber, logScale } from '../../../src/tools/herd/show/plots/scales.js'
+import { drawLinePlot, type Series } from '../../src/tools/herd/show/plots/line-plot.js'
+import { renderSvg } from '../../src/tools/herd/show/plots/plot.js'
+import { formatNumber, logScale } from '../../src/tools/herd/show/plots/scales.js'
 
 /** Each server's row in the table, its label in the plot, and its color in the lab's theme. */
 const servers = [
