@@ -62,7 +62,7 @@ const skippedBlocks: readonly [beginning: RegExp, why: string][] = [
     /^preforkd (list|ctl|top|status)/,
     'asks a server that runs, as test/integration/cli/ctl.long.test.ts does',
   ],
-  [/^(ssh|curl) /, 'asks a server that runs, as test/unit/features/admin does'],
+  [/^(ssh|curl) /, 'asks a server that runs, as test/integration/admin does'],
 ]
 
 interface CodeBlock {

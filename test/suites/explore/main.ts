@@ -9,7 +9,7 @@
  *
  * `--seed` repeats one walk or simulation. `--only` selects the state spaces whose names contain
  * TEXT. `npm run suite -- explore real` is a separate program that compares simulated servers with
- * real ones: see test/unit/tools/simulate/real.ts.
+ * real ones: see test/suites/explore/real/main.ts.
  */
 
 import { parseArgs } from 'node:util'
@@ -28,7 +28,7 @@ const maxFailures = 5
 const maxStates = 3_000_000
 
 if (process.argv[2] === 'real') {
-  await import('../../unit/tools/simulate/real.js')
+  await import('./real/main.js')
   process.exit()
 }
 

@@ -14,7 +14,7 @@ import { applyProbe } from './mutations.js'
  * not mutated, or take minutes.
  */
 const excludedTests =
-  /^test\/(bench|unit\/(architecture|tools)|integration\/(docs|package|release\/(?!handover))|suites\/(mutants|outside|explore\/state-spaces|conformance\/corpus))/
+  /^test\/(bench|unit\/(architecture|tools)|integration\/(docs|package|tools|release\/(?!handover))|suites\/(mutants|outside|explore\/state-spaces|conformance\/corpus))/
 /** The slowest file, which is started first. */
 const slowestFile = 'test/suites/faults/quick.long.test.ts'
 /**

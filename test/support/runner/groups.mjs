@@ -23,7 +23,7 @@ const rows = [
   { name: 'process', paths: /^integration\/process\//, processes: 6 },
   { name: 'cli', paths: /^(integration|unit)\/cli\//, processes: 6 },
   otherFiles,
-  { name: 'features', paths: /^unit\/features\//, processes: 6 },
+  { name: 'features', paths: /^(unit\/features|integration\/admin)\//, processes: 6 },
   { name: 'pure', paths: /^unit\/(core|options|protocol|kid\/runtime\/scheduler)\//, processes: 1 },
   { name: 'isolated', paths: isolatedPaths, processes: Infinity },
 ]

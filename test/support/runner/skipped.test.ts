@@ -17,7 +17,7 @@ const allowedRootChecks: Readonly<Record<string, string>> = {
   'support/runner/start.mjs': 'root has no use for XDG_RUNTIME_DIR',
   'support/runner/posix.mjs': 'an ordinary user needs a user namespace to hide /proc',
   'suites/faults/requirements.ts': 'it decides which fault rows are skipped',
-  'unit/features/admin/page.long.test.ts': 'Chromium needs a flag as root',
+  'integration/admin/page.long.test.ts': 'Chromium needs a flag as root',
   'unit/features/monitoring/logs/log-file.test.ts':
     'skips one test as root, and one as another user',
   'suites/sessions/socket-io.ts': 'Chromium needs a flag as root',

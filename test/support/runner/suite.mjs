@@ -23,7 +23,7 @@ const suites = {
   heaps: { file: 'test/suites/heaps/main.ts', about: 'the leak guard beside plain Node.js, on healthy heaps and leaks' },
   programs: { file: 'test/suites/programs/main.ts', about: 'real apps under load' },
   recipes: { file: 'test/suites/recipes/main.ts', about: 'the manual and the library with real test runners, loggers and tracers' },
-  cures: { file: 'test/unit/tools/herd/cures.ts', about: 'herd test on real servers, before and after each cure' },
+  cures: { file: 'test/suites/cures/main.ts', about: 'herd test on real servers, before and after each cure' },
   ladder: { file: 'test/bench/ladder.ts', about: 'the instructions that each layer of a kid costs' },
   sanitize: { file: 'test/support/runner/sanitize.mjs', about: 'the native code with sanitizers', isSelfContained: true },
   posix: { file: 'test/support/runner/posix.mjs', about: 'POSIX features only, also as macOS and without /proc', isSelfContained: true },

@@ -15,7 +15,7 @@ import {
 import { formatTable } from '../../../src/common/columns.js'
 import type { KidReport } from '../../../src/features/admin/report/report.js'
 import { kidReport, now, statusResponse } from '../../support/fakes/fixed-reports.js'
-import { FakeServer } from '../features/admin/fake/reports.js'
+import { FakeServer } from '../../support/fakes/status-page/reports.js'
 
 function screenData(kids: readonly KidReport[]): ScreenData {
   const report = statusResponse({ kids: [...kids], overloadToldSince: now - 3_000 })

@@ -2,7 +2,7 @@
 
 import { ChildProcess } from 'node:child_process'
 import { EventEmitter } from 'node:events'
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { ServerResponse } from 'node:http'
 import net from 'node:net'
 import { join } from 'node:path'
@@ -12,8 +12,6 @@ import { fileURLToPath } from 'node:url'
 import v8 from 'node:v8'
 import { test } from 'tap'
 import { nodeInternals, warningsAboutInternals } from '../../../src/kid/lifecycle/node-internals.js'
-import { shortTempDirectory } from '../../support/harness/addresses.js'
-import { startServer } from '../../support/harness/run.js'
 
 test('node internals: the table names every private member that the source uses', async (t) => {
   const source = fileURLToPath(new URL('../../../src', import.meta.url))
@@ -28,21 +26,6 @@ test('node internals: the table names every private member that the source uses'
     usedInternals.filter((name) => !listedNames.includes(name) && !libraryNames.includes(name)),
     [],
   )
-})
-
-test('node internals: on an untested release, a kid warns of exactly what has changed', async (t) => {
-  const cwd = shortTempDirectory(t)
-  const preload = `
-    Object.defineProperty(process.versions, 'node', { value: process.versions.node.replace(/\\..*/, '.999.0') })
-    delete process._debugEnd`
-  writeFileSync(join(cwd, 'future.cjs'), preload)
-  writeFileSync(join(cwd, 'handler.mjs'), "export default (socket) => socket.end('served')")
-  const run = await startServer(t, ['-r', './future.cjs', '--handler', 'handler.mjs'], { cwd })
-  t.equal(await run.exchange(), 'served')
-  await run.stop(t)
-  const warnings = run.lines(/^untested Node\.js/)
-  t.equal(warnings.length, 1, warnings.join('\n'))
-  t.match(warnings[0], /\.999\.0 has changed process\._debugEnd\(\), which preforkd needs for/)
 })
 
 /** Runs synchronous code while a property has another value. */

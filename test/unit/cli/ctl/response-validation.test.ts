@@ -13,6 +13,7 @@ import { formatTable } from '../../../../src/common/columns.js'
 import type { SocketKind } from '../../../../src/features/admin/socket-path.js'
 import { kidReport, now, serverReport } from '../../../support/fakes/fixed-reports.js'
 import { describeFailure, refusal, startMockControl } from '../../../support/fakes/mock-control.js'
+import { FakeServer } from '../../../support/fakes/status-page/reports.js'
 import fc from '../../../support/harness/fast-check.js'
 import {
   fuzzRuns,
@@ -20,7 +21,6 @@ import {
   hostileText,
   isPlainLine,
 } from '../../../support/harness/hostile-input.js'
-import { FakeServer } from '../../features/admin/fake/reports.js'
 
 const fake = new FakeServer({ scene: 'trouble', kids: 1, requests: true })
 const { requests, options, findings, machine, reloads, listeners } = fake.status(now)

@@ -18,7 +18,7 @@ import {
   type StreamResponse,
 } from '../../../../src/features/admin/route.js'
 import { canaryReport, now, serverReport } from '../../../support/fakes/fixed-reports.js'
-import { FakeServer } from './fake/reports.js'
+import { FakeServer } from '../../../support/fakes/status-page/reports.js'
 import { adminRequest, createCollector } from './scripted-collector.js'
 
 function setUp(t: Test) {

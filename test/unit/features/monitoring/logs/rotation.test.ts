@@ -1,4 +1,4 @@
-/** Rotation of the log and the access log by size. */
+/** Rotation of log files by size. */
 
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,7 +7,6 @@ import { openLogFile } from '../../../../../src/features/monitoring/logs/log-fil
 import { readOrEmpty } from '../../../../../src/system/processes/proc.js'
 import { shortTempDirectory } from '../../../../support/harness/addresses.js'
 import { waitUntil } from '../../../../support/harness/processes.js'
-import { startServer } from '../../../../support/harness/run.js'
 
 /** Opens the file, writes one batch and closes it, so that each batch is checked on its own. */
 async function append(path: string, text: string, maxFiles: number) {
@@ -61,20 +60,6 @@ test('log rotation: a failure is reported once, and the lines go to the old file
   t.equal(readOrEmpty(path), 'full....\na\nb\n')
   t.equal(failures.length, 1)
   t.match(failures[0], /^cannot rotate .*log, so it keeps growing: EISDIR/)
-})
-
-test('accessLogMaxSize: rotates the access log', async (t) => {
-  const directory = shortTempDirectory(t)
-  const [path, handler] = [join(directory, 'access.log'), join(directory, 'h.mjs')]
-  writeFileSync(path, 'x'.repeat(1_000_000))
-  writeFileSync(handler, 'export default (_, response) => response.end()')
-  const flags = ['--access-log', path, '--access-log-max-size', '1MB']
-  const server = await startServer(t, ['--handler', handler, '--protocol', 'http', ...flags])
-  const [address] = (await server.ready()).addresses
-  await (await fetch(`http://${address}/cart`, { headers: { connection: 'close' } })).text()
-  await waitUntil(() => readOrEmpty(`${path}.1`).length === 1_000_000, 'the rotation')
-  await server.stop(t)
-  t.match(readOrEmpty(path), /^127\.0\.0\.1 .*"GET \/cart /)
 })
 
 test('log rotation: an empty file is not rotated, and a gap in the numbering is filled first', async (t) => {

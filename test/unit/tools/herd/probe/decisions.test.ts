@@ -19,7 +19,7 @@ import type { Probe } from '../../../../../src/tools/herd/probe/wakeups.js'
 import { selectWorkers } from '../../../../../src/tools/herd/probe/workers.js'
 import { seededRandom } from '../../../../../src/tools/herd/statistics/random.js'
 import fc from '../../../../support/harness/fast-check.js'
-import { parseXml } from '../show/xml.js'
+import { parseXml } from '../../../../support/harness/xml.js'
 
 t.test('parseTarget: accepts URLs, ports and Unix sockets', async (t) => {
   for (const [address, endpoint] of [

@@ -44,8 +44,8 @@ import {
   timelineText,
 } from '../../../../../src/tools/herd/show/plots/timeline-plot.js'
 import fc from '../../../../support/harness/fast-check.js'
+import { findElements, parseXml, type XmlNode } from '../../../../support/harness/xml.js'
 import { sampleMeasurement, sampleRun, sampleTimeline } from './sample.js'
-import { findElements, parseXml, type XmlNode } from './xml.js'
 
 function draw(plot: Plot): XmlNode {
   const svg = parseXml(renderSvg(plot, true))

@@ -24,8 +24,8 @@ import { strategyNames } from '../../../../../src/tools/herd/strategies.js'
 import { formatTables } from '../../../../../src/tools/herd/text-tables.js'
 import { runViewCommand } from '../../../../../src/tools/herd/view-commands.js'
 import { shortTempDirectory } from '../../../../support/harness/addresses.js'
+import { findElements, parseXml, type XmlNode } from '../../../../support/harness/xml.js'
 import { sampleMeasurement, sampleRun, sampleRunLine, sampleTimeline } from './sample.js'
-import { findElements, parseXml, type XmlNode } from './xml.js'
 
 function parseReport(lines: readonly [RunLine, ...ResultLine[]]): XmlNode {
   return parseXml(renderReport(lines))

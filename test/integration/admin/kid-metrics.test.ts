@@ -5,14 +5,14 @@
 
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
-import { ask } from '../../../support/clients/admin.js'
-import { fetchBody } from '../../../support/clients/http.js'
-import { signal, waitUntil } from '../../../support/harness/processes.js'
-import { fixture, socketPath, withServer } from '../../../support/harness/test-server.js'
+import { ask } from '../../support/clients/admin.js'
+import { fetchBody } from '../../support/clients/http.js'
+import { signal, waitUntil } from '../../support/harness/processes.js'
+import { fixture, socketPath, withServer } from '../../support/harness/test-server.js'
 import { hasPromtool, promtoolProblems } from './promtool.js'
 
 let metricsText = ''
-const handler = fileURLToPath(new URL('../../../../examples/metrics/handler.js', import.meta.url))
+const handler = fileURLToPath(new URL('../../../examples/metrics/handler.js', import.meta.url))
 
 withServer(
   'kid metrics: are summed over all kids and never decrease',

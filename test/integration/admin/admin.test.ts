@@ -6,15 +6,15 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { connect } from 'node:net'
 import { test } from 'tap'
-import { adminPort, ask, pollUntil, Subscription } from '../../../support/clients/admin.js'
-import { Client } from '../../../support/clients/tcp.js'
-import { listOpenFds, waitUntil, withTimeout } from '../../../support/harness/processes.js'
+import { adminPort, ask, pollUntil, Subscription } from '../../support/clients/admin.js'
+import { Client } from '../../support/clients/tcp.js'
+import { listOpenFds, waitUntil, withTimeout } from '../../support/harness/processes.js'
 import {
   handlerOptions,
   socketPath,
   type TestServer,
   withServer,
-} from '../../../support/harness/test-server.js'
+} from '../../support/harness/test-server.js'
 import { hasPromtool, promtoolProblems } from './promtool.js'
 
 /** Returns the server's reply to an agent-check. */

@@ -9,19 +9,14 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { hasRunnableThread } from '../../../../src/system/processes/stat.js'
-import { readTcpListeners } from '../../../../src/system/sockets/tcp-listeners.js'
-import type { HerdTestResult } from '../../../../src/tools/herd/probe/result.js'
-import { formatNumber, median } from '../../../bench/render/samples.js'
-import {
-  listProcessTree,
-  startProgram,
-  startTimeoutMs,
-  stopProgram,
-} from '../../../bench/servers.js'
-import { freePorts } from '../../../support/harness/addresses.js'
-import { waitUntil } from '../../../support/harness/processes.js'
-import { cliPath, type TestProcess } from '../../../support/harness/test-process.js'
+import { hasRunnableThread } from '../../../src/system/processes/stat.js'
+import { readTcpListeners } from '../../../src/system/sockets/tcp-listeners.js'
+import type { HerdTestResult } from '../../../src/tools/herd/probe/result.js'
+import { formatNumber, median } from '../../bench/render/samples.js'
+import { listProcessTree, startProgram, startTimeoutMs, stopProgram } from '../../bench/servers.js'
+import { freePorts } from '../../support/harness/addresses.js'
+import { waitUntil } from '../../support/harness/processes.js'
+import { cliPath, type TestProcess } from '../../support/harness/test-process.js'
 
 const runs = 5
 

@@ -1,11 +1,11 @@
 /**
  * Serves the status page with fake reports, so that 400 kids need no 400 processes. To run it by
- * hand: `npx tsx test/unit/features/admin/fake/main.ts`.
+ * hand: `npx tsx test/support/fakes/status-page/main.ts`.
  */
 
 import { createServer, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { readPage } from '../../../../../src/features/admin/page.js'
+import { readPage } from '../../../../src/features/admin/page.js'
 import { type FakeEvent, FakeServer, type FakeServerSpec } from './reports.js'
 
 export interface FakeAdminServer {

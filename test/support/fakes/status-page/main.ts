@@ -1,5 +1,5 @@
 /**
- * Serves the status page of a fake server: `npx tsx test/unit/features/admin/fake/main.ts trouble
+ * Serves the status page of a fake server: `npx tsx test/support/fakes/status-page/main.ts trouble
  * 400 requests`. With a socket path as the last argument, `preforkd top --control PATH` shows it.
  */
 

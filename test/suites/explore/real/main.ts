@@ -17,7 +17,7 @@ import {
 } from '../../../../src/tools/simulate/sizing/service-time.js'
 import { startPreforkd } from '../../../bench/servers.js'
 import { settingsWith } from '../../../support/harness/core-settings.js'
-import { replayLoad } from './real-client.js'
+import { replayLoad } from './client.js'
 
 const { values } = parseArgs({
   args: process.argv.slice(3),

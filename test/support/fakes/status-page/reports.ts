@@ -1,19 +1,19 @@
 /** Generates the admin reports of a fake server, with any number of kids, healthy or in trouble. */
 
-import { diagnoseProblems } from '../../../../../src/features/admin/report/findings.js'
-import { assessHealth } from '../../../../../src/features/admin/report/health.js'
-import type { MachineReport } from '../../../../../src/features/admin/report/machine.js'
+import { diagnoseProblems } from '../../../../src/features/admin/report/findings.js'
+import { assessHealth } from '../../../../src/features/admin/report/health.js'
+import type { MachineReport } from '../../../../src/features/admin/report/machine.js'
 import type {
   KidReport,
   OptionReport,
   oldestConnections,
   ServerReport,
-} from '../../../../../src/features/admin/report/report.js'
-import type { StatusSample } from '../../../../../src/features/admin/report/samples.js'
+} from '../../../../src/features/admin/report/report.js'
+import type { StatusSample } from '../../../../src/features/admin/report/samples.js'
 import type {
   RequestRecords,
   RequestsReport,
-} from '../../../../../src/parent/reporting/feature-stats.js'
+} from '../../../../src/parent/reporting/feature-stats.js'
 
 /** The situations that the fake server can be in. */
 export const scenes = ['empty', 'busy', 'trouble', 'stopping', 'errors', 'machine'] as const

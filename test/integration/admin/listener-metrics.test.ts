@@ -1,7 +1,7 @@
 /** /metrics has each series once, however the listeners are named. */
 
-import { ask } from '../../../support/clients/admin.js'
-import { handlerOptions, socketPath, withServer } from '../../../support/harness/test-server.js'
+import { ask } from '../../support/clients/admin.js'
+import { handlerOptions, socketPath, withServer } from '../../support/harness/test-server.js'
 
 const configurations: Record<string, string[]> = {
   'a port alone': ['0'],

@@ -1,21 +1,14 @@
-/**
- * The Prometheus, Grafana and HAProxy examples and docs/reference/admin.md refer only to things that
- * exist.
- */
+/** The Prometheus, Grafana and HAProxy examples refer only to things that exist. */
 
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
-import { createControlRoutes } from '../../../../src/features/admin/control-routes.js'
-import { createReadRoutes } from '../../../../src/features/admin/read-routes.js'
-import { ReportCache } from '../../../../src/features/admin/report/report.js'
-import { ask } from '../../../support/clients/admin.js'
-import { skipIfMissing } from '../../../support/harness/peers.js'
-import { handlerOptions, socketPath, withServer } from '../../../support/harness/test-server.js'
-import { createCollector } from './scripted-collector.js'
+import { ask } from '../../support/clients/admin.js'
+import { skipIfMissing } from '../../support/harness/peers.js'
+import { handlerOptions, socketPath, withServer } from '../../support/harness/test-server.js'
 
-const projectRoot = fileURLToPath(new URL('../../../..', import.meta.url))
+const projectRoot = fileURLToPath(new URL('../../..', import.meta.url))
 const examplesDir = `${projectRoot}examples/`
 
 /** The labels that Prometheus adds itself, and the histogram label. */
@@ -84,17 +77,3 @@ for (const [program, ...args] of [
     t.equal(status, 0, `${stdout}${stderr}`)
   })
 }
-
-void test('docs/reference/admin.md lists every admin route', async (t) => {
-  const page = readFileSync(`${projectRoot}docs/reference/admin.md`, 'utf8')
-  const { server, inputs, collector } = createCollector(t)
-  const routes = {
-    ...createReadRoutes(collector, new ReportCache(collector)),
-    ...createControlRoutes(server.view, inputs, collector.drainCuts, () => {}),
-  }
-  // The inspector route is internal to `preforkd ctl profile`, `heap` and `record`.
-  const rows = Object.keys(routes).filter((path) => !path.startsWith('/kids/N/inspector'))
-  t.ok(rows.length > 20, `${rows.length} resources`)
-  const undocumentedPaths = rows.filter((path) => !new RegExp(`\`${path}[\`?]`).test(page))
-  t.strictSame(undocumentedPaths, [])
-})

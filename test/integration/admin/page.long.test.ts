@@ -2,15 +2,15 @@
 
 import { execFileSync } from 'node:child_process'
 import { type Test, test } from 'tap'
-import { ask } from '../../../support/clients/admin.js'
-import { skipIfMissing } from '../../../support/harness/peers.js'
-import { signal } from '../../../support/harness/processes.js'
+import { ask } from '../../support/clients/admin.js'
+import { servePage } from '../../support/fakes/status-page/server.js'
+import { skipIfMissing } from '../../support/harness/peers.js'
+import { signal } from '../../support/harness/processes.js'
 import {
   handlerOptions,
   type ServerOptions,
   withServer,
-} from '../../../support/harness/test-server.js'
-import { servePage } from './fake/server.js'
+} from '../../support/harness/test-server.js'
 
 /** Longer than any step takes, even on a busy machine. */
 const timeoutMs = 60_000

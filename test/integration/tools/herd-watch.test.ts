@@ -7,28 +7,24 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import t, { type Test } from 'tap'
-import { parseFlags } from '../../../../../src/cli/flags.js'
-import { UsageError } from '../../../../../src/common/errors.js'
-import type { SchedulingCost } from '../../../../../src/system/processes/scheduling-counters.js'
-import { parseListeners } from '../../../../../src/system/sockets/tcp-listeners.js'
+import { parseFlags } from '../../../src/cli/flags.js'
+import { UsageError } from '../../../src/common/errors.js'
+import type { SchedulingCost } from '../../../src/system/processes/scheduling-counters.js'
+import { parseListeners } from '../../../src/system/sockets/tcp-listeners.js'
 import {
   computeRates,
   describeLimitations,
   formatInterval,
-} from '../../../../../src/tools/herd/watch/rates.js'
-import {
-  processStartTime,
-  type Sample,
-  takeSample,
-} from '../../../../../src/tools/herd/watch/sample.js'
-import { watchProcess } from '../../../../../src/tools/herd/watch/watch.js'
+} from '../../../src/tools/herd/watch/rates.js'
+import { processStartTime, type Sample, takeSample } from '../../../src/tools/herd/watch/sample.js'
+import { watchProcess } from '../../../src/tools/herd/watch/watch.js'
 import {
   childPids,
   isAlive,
   signal as stop,
   waitUntil,
   withTimeout,
-} from '../../../../support/harness/processes.js'
+} from '../../support/harness/processes.js'
 
 /**
  * A parent with a listener and two kids, which it wakes 50 times per second. They exit when it

@@ -4,11 +4,11 @@
  */
 
 import t from 'tap'
-import { parseOptions } from '../../../../src/options/parse.js'
-import { caseTitles, runConformanceCases } from '../../../../src/tools/conform/run.js'
-import { findUnreaped } from '../../../support/harness/final-checks.js'
-import { childPids, listOpenFds, waitUntil } from '../../../support/harness/processes.js'
-import { fixture } from '../../../support/harness/test-server.js'
+import { parseOptions } from '../../../src/options/parse.js'
+import { caseTitles, runConformanceCases } from '../../../src/tools/conform/run.js'
+import { findUnreaped } from '../../support/harness/final-checks.js'
+import { childPids, listOpenFds, waitUntil } from '../../support/harness/processes.js'
+import { fixture } from '../../support/harness/test-server.js'
 
 /** Generous timeouts, so that a busy machine does not fail a kid. */
 const generousLimits = {

@@ -7,11 +7,11 @@ import { existsSync } from 'node:fs'
 import { pino } from 'pino'
 import { createService, type Service } from 'preforkd/service'
 import { type Test, test } from 'tap'
-import { fakeServiceManager } from '../../../../support/fakes/service-manager.js'
-import { DeployDirectory, handlerSource, readPidFile } from '../../../../support/harness/deploy.js'
-import { isAlive, waitUntil } from '../../../../support/harness/processes.js'
-import { CliRun, fixture } from '../../../../support/harness/run.js'
-import { handlerOptions, socketPath } from '../../../../support/harness/test-server.js'
+import { fakeServiceManager } from '../../support/fakes/service-manager.js'
+import { DeployDirectory, handlerSource, readPidFile } from '../../support/harness/deploy.js'
+import { isAlive, waitUntil } from '../../support/harness/processes.js'
+import { CliRun, fixture } from '../../support/harness/run.js'
+import { handlerOptions, socketPath } from '../../support/harness/test-server.js'
 
 /** Creates a service in this process. Setting `state.wrong` makes its configuration invalid. */
 async function createTestService(t: Test) {
@@ -67,7 +67,7 @@ test('Service: an embedding program reloads on SIGHUP and upgrades on SIGUSR2', 
   }
   configure(1)
   const run = new CliRun(t, [deploy.path('options.json')], {
-    program: new URL('../../../../support/fixtures/runs-a-service.js', import.meta.url).pathname,
+    program: new URL('../../support/fixtures/runs-a-service.js', import.meta.url).pathname,
   })
   await run.ready()
   const oldPid = readPidFile(pidFile)
@@ -110,7 +110,7 @@ test('Service: after an upgrade, the new parent notifies the same service manage
     }, `${pattern}`)
   // Both variables name the server's process, as under systemd.
   const script = 'WATCHDOG_PID=$$ SYSTEMD_EXEC_PID=$$ exec "$0" "$@"'
-  const command = new URL('../../../../../dist/cli/main.js', import.meta.url).pathname
+  const command = new URL('../../../dist/cli/main.js', import.meta.url).pathname
   const flags = ['--handler', fixture('handlers/says-its-pid.js'), '--listen', '127.0.0.1:0']
   const run = new CliRun(t, [script, process.execPath, command, ...flags, '--kids', '1'], {
     node: '/bin/sh',

@@ -1,9 +1,9 @@
 /** The counts of an app that exits by itself. */
 
-import { ask } from '../../../support/clients/admin.js'
-import { fetchBody } from '../../../support/clients/http.js'
-import { waitUntil } from '../../../support/harness/processes.js'
-import { fixture, socketPath, withServer } from '../../../support/harness/test-server.js'
+import { ask } from '../../support/clients/admin.js'
+import { fetchBody } from '../../support/clients/http.js'
+import { waitUntil } from '../../support/harness/processes.js'
+import { fixture, socketPath, withServer } from '../../support/harness/test-server.js'
 
 withServer(
   'shareMetrics: several registries count once, up to process.exit()',

@@ -6,21 +6,21 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
-import { close } from '../../../../src/system/descriptors.js'
-import { childPids } from '../../../../src/system/processes/proc.js'
-import { ClientProcess } from '../../../../src/tools/herd/lab/client-process.js'
-import { loadForShape } from '../../../../src/tools/herd/lab/lab-load.js'
-import type { MeasurementLine, ResultLine } from '../../../../src/tools/herd/results.js'
-import { readResults } from '../../../../src/tools/herd/show/read-results.js'
-import { listenOnLoopback } from '../../../../src/tools/herd/system/loopback.js'
-import { shortTempDirectory } from '../../../support/harness/addresses.js'
+import { close } from '../../../src/system/descriptors.js'
+import { childPids } from '../../../src/system/processes/proc.js'
+import { ClientProcess } from '../../../src/tools/herd/lab/client-process.js'
+import { loadForShape } from '../../../src/tools/herd/lab/lab-load.js'
+import type { MeasurementLine, ResultLine } from '../../../src/tools/herd/results.js'
+import { readResults } from '../../../src/tools/herd/show/read-results.js'
+import { listenOnLoopback } from '../../../src/tools/herd/system/loopback.js'
+import { shortTempDirectory } from '../../support/harness/addresses.js'
 import {
   defaultTimeoutMs,
   isAlive,
   pidsWithEnv,
   waitUntil,
-} from '../../../support/harness/processes.js'
-import { assertCliFails, CliRun } from '../../../support/harness/run.js'
+} from '../../support/harness/processes.js'
+import { assertCliFails, CliRun } from '../../support/harness/run.js'
 
 /** Generous, so that a busy machine does not fail the test. */
 const timeoutMs = 120_000
