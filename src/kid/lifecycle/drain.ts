@@ -1,4 +1,4 @@
-/** The graceful shutdown of a kid: one sequence of steps, with one deadline and one poll. */
+/** The graceful shutdown of a kid: a sequence of steps. drain-deadlines.ts has their deadlines. */
 
 import { exitCodes } from '../../common/errors.js'
 import type { LogEvent } from '../../common/log-events.js'
