@@ -18,19 +18,19 @@ async function warmUpServers(rates: Record<string, number | Error>) {
     if (rate instanceof Error) throw rate
     return { requests: rate, perSecond: rate, failed: 0 }
   })
-  return { turns: turns.join(''), failures: bench.failures }
+  return { turns: turns.map((port) => Object.keys(rates)[port]), failures: bench.failures }
 }
 
 test('warmUp: all servers take turns until the slowest is warm', async (t) => {
   t.strictSame(await warmUpServers({ preforkd: 1_000, pm2: 100 }), {
-    turns: '010101',
+    turns: ['preforkd', 'pm2', 'preforkd', 'pm2', 'preforkd', 'pm2'],
     failures: [],
   })
 })
 
 test('warmUp: a server that fails is reported, and does not hold up the others', async (t) => {
   t.strictSame(await warmUpServers({ preforkd: 200, pm2: new Error('refused') }), {
-    turns: '010',
+    turns: ['preforkd', 'pm2', 'preforkd'],
     failures: [{ server: 'pm2', message: 'refused' }],
   })
 })

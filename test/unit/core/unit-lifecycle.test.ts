@@ -137,7 +137,7 @@ testScripts({
       advance 1000ms: up kid5, up kid6, up kid4, leaving kid1 reason="reload", send leave to kid2,
         send leave to kid3, send leave to kid1, reloaded`,
   ],
-  'cluster unit: a hurried start times out for the primary, not for each worker': [
+  'cluster unit: a queued reload times out the start of the primary, not of each worker': [
     program,
     `
       ${forked()}; reloadQueued;
