@@ -61,8 +61,11 @@ export function bindToOwnContext<Args extends unknown[], Result>(
   return (...args) => runInFreshContext(() => ownContext.runInAsyncScope(work, undefined, ...args))
 }
 
-/** `exit()` does nothing if a library has assigned `process.domain` itself. */
-const maxDomainDepth = 32
+/**
+ * A deeper stack consists of contexts that the app never exits, which all clients also see under
+ * plain `node`. And `exit()` does nothing if a library has assigned `process.domain` itself.
+ */
+const maxDepth = 32
 
 /**
  * `domain.run()` stays active after an exception, and would adopt the requests of other clients.
@@ -70,7 +73,7 @@ const maxDomainDepth = 32
  */
 export function exitDomains(): Domain[] {
   const domains: Domain[] = []
-  while (domains.length < maxDomainDepth) {
+  while (domains.length < maxDepth) {
     const { domain } = processState
     if (typeof domain?.exit !== 'function') break
     domains.unshift(domain)
@@ -85,7 +88,8 @@ function exitNamespaces(): [Namespace, object][] {
   const { namespaces } = processState
   if (!namespaces) return contexts
   for (const namespace of Object.values(namespaces)) {
-    for (let depth = namespace?._set?.length ?? 0; depth > 0 && namespace?.active; depth--) {
+    const depth = Math.min(maxDepth, namespace?._set?.length ?? 0)
+    for (let count = 0; count < depth && namespace?.active; count++) {
       contexts.push([namespace, namespace.active])
       namespace.exit(namespace.active)
     }

@@ -99,6 +99,12 @@ test('runInFreshContext: hides the contexts of cls-hooked, and restores them aft
   }
   t.throws(() => runInFreshContext(fail), { message: 'active: undefined' })
   t.strictSame(contexts, ['outer', 'inner'])
+  contexts.push(...repeat(998, String))
+  t.equal(
+    runInFreshContext(() => contexts.length),
+    968,
+    'the work is bounded if contexts pile up',
+  )
 })
 
 test('a connection does not use its descriptor once its socket is destroyed', async (t) => {
