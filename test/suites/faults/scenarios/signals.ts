@@ -89,7 +89,7 @@ export const signalRows: readonly Row[] = [
     number: 63,
     group: 'F',
     fault: 'any three signals in a row',
-    inject: 'four random triples of ten signals; test/unit/core/signals covers all 1000',
+    inject: 'four random triples of ten signals; signals.test.ts covers all 1000',
     skipColumns: skipReloadAndUpgrade,
     async run(testBed) {
       for (let i = 0; i < 4; i++) {
