@@ -25,7 +25,6 @@ import {
   type PoolSizeLimits,
   type PreforkerConfig,
 } from './registry.js'
-import { requestLimits } from './request-limits.js'
 import type { ServeTarget } from './serve-target.js'
 
 /** What the user has set. Copies of the options share their `given`. */
@@ -151,7 +150,7 @@ function resolveOptions(userValues: OptionValues, cpus: number): Options {
       : resolvedOptions.stopTimeout,
     drainGrace: Object.hasOwn(explicitOptions, 'drainGrace')
       ? resolvedOptions.drainGrace
-      : defaultDrainGrace(resolvedOptions, explicitOptions.app !== undefined),
+      : defaultDrainGrace(resolvedOptions),
     hooks,
     ...containerDefaults(explicitOptions),
     ...(resolvedOptions.schedule !== undefined && scheduledJobPoolLimits),
@@ -234,9 +233,8 @@ export function computePoolLimits(
 /**
  * The default `drainGrace`. It is capped at half of `stopTimeout`, to leave time for other work.
  */
-function defaultDrainGrace(options: Options, isApp: boolean): number | undefined {
-  const { keepAliveTimeout } = isApp ? requestLimits : options
-  return keepAliveTimeout && Math.min(keepAliveTimeout, Math.floor(options.stopTimeout / 2))
+function defaultDrainGrace({ keepAliveTimeout, stopTimeout }: Options): number | undefined {
+  return keepAliveTimeout && Math.min(keepAliveTimeout, Math.floor(stopTimeout / 2))
 }
 
 function deepFreeze<T extends object>(value: T): Readonly<T> {

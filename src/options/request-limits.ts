@@ -41,7 +41,7 @@ interface DrainGraceSettings {
 
 /**
  * The `drainGrace` that is in effect. Undefined means `off` only if the user has set it: the parent
- * does not know that a TCP handler serves HTTP, and up to 0.9.0 it sends no default for an app.
+ * does not know that a TCP handler serves HTTP, and it sends no default for an app.
  */
 export function drainGraceMs({ given, drainGrace, stopTimeout }: DrainGraceSettings): number {
   if (given.includes('drainGrace')) return drainGrace ?? 0

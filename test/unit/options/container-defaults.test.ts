@@ -27,7 +27,3 @@ test('container: changes four defaults, and explicit options win', async (t) => 
   t.has(parse({ container: 'on', drainGrace: '20s' }), { drainGrace: 20_000, stopTimeout: 9_000 })
   t.equal(parse({ container: 'on', kidOutput: 'raw' }).logFile, undefined)
 })
-
-test("container: the shorter stopTimeout does not shorten an app's drainGrace", async (t) => {
-  t.equal(parseOptions({ app: 'app.js', container: 'on' }).drainGrace, 5_000)
-})
