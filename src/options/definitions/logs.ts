@@ -31,6 +31,7 @@ export const logOptionDefinitions = {
   logLevel: {
     kind: choiceKind(logLevels, 'LEVEL'),
     default: 'info',
+    autoDescription: "info, with one notice if that hides an app's records",
     description:
       'The lowest level that is logged: trace, debug, info, warn, error, fatal or silent.',
     consumers: ['parent', 'kid'],
