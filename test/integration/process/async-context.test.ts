@@ -133,7 +133,10 @@ for (const [name, visit, args, env] of waysToServe) {
   if (env === undefined || env.FORKS) continue
   test(`async context: the same checks hold under plain node, in ${name}`, async (t) => {
     const port = await freePort()
-    const run = new CliRun(t, [], { program: app, env: { ...env, PORT: String(port) } })
+    const run = new CliRun(t, [], {
+      program: app,
+      env: { ...env, MORE_STORES, PORT: String(port) },
+    })
     await run.waitUntilListening(port)
     await visitAll(run, port, visit)
     await run.signalAndWait('SIGKILL')
