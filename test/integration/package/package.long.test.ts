@@ -88,6 +88,7 @@ declare global {
 
 /** Packages that the samples import, and that are not installed. */
 const assumedPackages = [
+  '@opentelemetry/sdk-node',
   '@modelcontextprotocol/server',
   '@socket.io/cluster-adapter',
   '@socket.io/redis-streams-adapter',
