@@ -107,6 +107,12 @@ export class InspectorClient {
     this.#endSession()
   }
 
+  /** Closes the connection without a close frame. The inspector must have nothing left to send. */
+  terminate(): void {
+    this.#socket.terminate()
+    this.#endSession()
+  }
+
   #endSession(): void {
     this.#socket.removeAllListeners('message')
     for (const { reject } of this.#pendingCalls.values()) reject(connectionClosedError())

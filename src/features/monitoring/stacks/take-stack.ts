@@ -134,6 +134,9 @@ export async function resumeAndClose(client: InspectorClient): Promise<boolean> 
     client.call('Debugger.disable'),
     client.call('Runtime.evaluate', { expression: closeInspectorScript, silent: true }),
   ])
-  client.close()
-  return closing.status === 'fulfilled'
+  const isClosing = closing.status === 'fulfilled'
+  // If a close frame arrives during `process._debugEnd()`, Node.js frees the connection twice.
+  if (isClosing) client.terminate()
+  else client.close()
+  return isClosing
 }

@@ -4,6 +4,7 @@ import { on, once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import t, { type Test } from 'tap'
 import { type WebSocket, WebSocketServer } from 'ws'
+import { resumeAndClose } from '../../../../src/features/monitoring/stacks/take-stack.js'
 import { InspectorClient, parseMessage } from '../../../../src/system/processes/inspector-client.js'
 import { withTimeout } from '../../../support/harness/processes.js'
 
@@ -52,6 +53,7 @@ type Connection = Awaited<ReturnType<typeof connect>>
 
 for (const [cause, end] of Object.entries<(connection: Connection) => void>({
   'close()': ({ client }) => client.close(),
+  'terminate()': ({ client }) => client.terminate(),
   'an abort': ({ abort }) => abort.abort(),
   "the kid's exit": ({ inspector }) => inspector.terminate(),
   'an oversized message': ({ inspector }) => inspector.send('x'.repeat(201)),
@@ -88,6 +90,15 @@ t.test(
     t.equal(code, 1_005, 'without a close frame, the code is 1006')
   },
 )
+
+t.test('resumeAndClose: sends no close frame to an inspector that is closing itself', async (t) => {
+  const { client, inspector } = await connect(t)
+  const closed = once(inspector, 'close')
+  inspector.on('message', (request) => inspector.send(`{"id":${JSON.parse(`${request}`).id}}`))
+  t.equal(await withTimeout(resumeAndClose(client), 'the confirmation'), true)
+  const [code] = await withTimeout(closed, 'the end of the connection')
+  t.equal(code, 1_006, 'with a close frame, the code is 1005')
+})
 
 t.test('InspectorClient: open rejects if it was aborted, or is refused', async (t) => {
   const expected = { message: /^connecting to the inspector of a kid failed with / }
