@@ -159,7 +159,7 @@ testScripts({
     `
       startWithoutKids; turn: watch listener0, watch listener1, spawn kid1;
       kid1 startsServing listener1; kid1 stopsServing listener1; kid1 listensAndSendsIdle: up kid1;
-      advance 2000ms; kid1 startsServing listener1; kid1 stopsServing listener1; advance 2000ms`,
+      runFor 2000ms; kid1 startsServing listener1; kid1 stopsServing listener1; runFor 2000ms`,
   ],
   'app listeners: a draining app cannot shut one down': [
     program,
@@ -216,7 +216,7 @@ testScripts({
   ],
   'app listeners: stay open while there is no kid at all': [
     { ...program, minKids: 0 },
-    `${listening}; kid1 dies: gone kid1; advance 60000ms`,
+    `${listening}; kid1 dies: gone kid1; runFor 60000ms`,
   ],
 })
 

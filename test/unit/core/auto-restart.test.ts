@@ -13,7 +13,7 @@ testScripts({
   'autoRestart off: the pool shrinks with each exit, and the last one is reported once': [
     pool(2),
     `
-      kid1 dies: gone kid1; turn; advance 60000ms; kidStates: idle; kid2 succeeds;
+      kid1 dies: gone kid1; turn; runFor 60000ms; kidStates: idle; kid2 succeeds;
       kid2 dies exitCode=0: gone kid2; turn: allKidsFinished failureCount=1; turn`,
   ],
   'autoRestart off: a kid is not replaced between closing its pipes and its exit': [
@@ -59,7 +59,7 @@ testScripts({
   'autoRestart off: a failed reload leaves the old kid serving': [
     pool(1),
     `
-      reload; turn: spawn kid2; kid2 dies: gone kid2, reloadFailed kid2; turn; advance 5000ms;
+      reload; turn: spawn kid2; kid2 dies: gone kid2, reloadFailed kid2; turn; runFor 5000ms;
       kidStates: idle`,
   ],
   'autoRestart off: a job that exits with 0 while loading counts as started and finished': [
@@ -98,7 +98,7 @@ testScripts({
     { ...job(1), drainsOnReadyTimeout: true },
     `
       startWithoutKids; turn: watch listener0, spawn kid1;
-      advance 10000ms: send leave to kid1, exceededReadyTimeout kid1; kid1 succeeds`,
+      runFor 10000ms: send leave to kid1, exceededReadyTimeout kid1; kid1 succeeds`,
   ],
 })
 

@@ -296,7 +296,7 @@ testScripts({
     { startKids: 1, maxKids: 1, acceptTimeout: 5_000 },
     `
       kidsSupport pings; connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
-      advance 1001ms; tick: send ping to kid1`,
+      runFor 1001ms; tick: send ping to kid1`,
   ],
 })
 

@@ -18,8 +18,8 @@ testScripts({
   'reload check: runs only if there was traffic in the last 2 s': [
     single,
     `
-      traffic responses=100; advance 1999ms; reloadWithCheck: canaryBegan;
-      abortCanary: canaryAborted reason="asked"; advance 1ms; reloadWithCheck`,
+      traffic responses=100; runFor 1999ms; reloadWithCheck: canaryBegan;
+      abortCanary: canaryAborted reason="asked"; runFor 1ms; reloadWithCheck`,
   ],
   'reload check: does not run before the first kid is up': [
     single,
@@ -59,8 +59,8 @@ testScripts({
     single,
     `
       traffic responses=10; reloadWithCheck: canaryBegan; turn: spawn kid2;
-      kid2 sends idle slots=1: up kid2, canaryUp kid2; advance 1999ms;
-      advance 1ms: canaryAccepted, leaving kid1 reason="reload", send leave to kid1, reloaded`,
+      kid2 sends idle slots=1: up kid2, canaryUp kid2; runFor 1999ms;
+      runFor 1ms: canaryAccepted, leaving kid1 reason="reload", send leave to kid1, reloaded`,
   ],
   'canary: a recycled canary kid drains when its successor is up': [
     single,
@@ -82,7 +82,7 @@ testScripts({
     single,
     `
       ${longCanary}; kid1 dies: gone kid1; turn: spawn kid3; kid2 dies: gone kid2; turn: spawn kid4;
-      kid4 dies: gone kid4; advance 999ms; advance 2ms: spawn kid5`,
+      kid4 dies: gone kid4; runFor 999ms; runFor 2ms: spawn kid5`,
   ],
   'canary: is rejected for its crashes even if an old kid has failed to start': [
     single,

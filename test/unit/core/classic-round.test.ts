@@ -28,7 +28,7 @@ testScripts({
     [
       { startKids: 3, ...classicRoundSettings },
       `
-      connect 2 clients + turn: unwatch listener0, order kid3 to accept 1; advance 999ms;
+      connect 2 clients + turn: unwatch listener0, order kid3 to accept 1; runFor 999ms;
       kidStates: idle, idle, ordered`,
     ],
   'maxOrders 1, lateAfter never: no other kid is ordered until a killed kid with an open order is reaped':
@@ -36,8 +36,8 @@ testScripts({
       { startKids: 3, ...classicRoundSettings },
       `
       connect 1 client + turn: unwatch listener0, order kid3 to accept 1;
-      advance 1000ms: kill kid3 reason="accept timeout", spawn kid4;
-      kidStates: idle, idle, killed, pending; advance 500ms (it may have accepted);
+      runFor 1000ms: kill kid3 reason="accept timeout", spawn kid4;
+      kidStates: idle, idle, killed, pending; runFor 500ms (it may have accepted);
       kid3 dies: lost kid3 connections=0 unanswered=1, gone kid3; counters: unanswered=1;
       turn: order kid2 to accept 1`,
     ],
@@ -57,7 +57,7 @@ testScripts({
       kidStates: idle, ordered, idle; kid2 accepts 0; turn: order kid1 to accept 1;
       kidStates: ordered, idle, idle; kid1 accepts 0; turn;
       kidStates: idle, idle, idle (then the listener backs off);
-      advance 1ms: order kid3 to accept 1`,
+      runFor 1ms: order kid3 to accept 1`,
     ],
   'maxOrders 1, lateAfter never: with several slots, each order is for one connection and the least loaded kid':
     [

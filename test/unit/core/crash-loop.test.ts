@@ -15,7 +15,7 @@ const crash = `kidN dies: gone kidN; ${restart}`
 const refork = 'kid1 forksWorker: spawn kidN+1; kidN+1 listensAndSendsIdle: up kidN+1'
 const timeOut = `
   kidN acceptsNewClient; turn: watch listener0;
-  advance 100ms: kill kidN reason="connection timeout", spawn kidN+1;
+  runFor 100ms: kill kidN reason="connection timeout", spawn kidN+1;
   kidN dies: lost kidN connections=1 unanswered=0, gone kidN; kidN+1 sends idle slots=1: up kidN+1`
 
 testScripts({
@@ -28,7 +28,7 @@ testScripts({
   'crash loop: kids that were up together count once, even if they serve in between': [
     { startKids: 3 },
     `
-      advance 100ms; kid3 dies: gone kid3; turn: spawn kid4; kid2 acceptsNewClient;
+      runFor 100ms; kid3 dies: gone kid3; turn: spawn kid4; kid2 acceptsNewClient;
       turn: watch listener0; kid2 dies: lost kid2 connections=1 unanswered=0, gone kid2;
       turn: spawn kid5; kid1 acceptsNewClient; turn: watch listener0;
       kid1 dies: lost kid1 connections=1 unanswered=0, gone kid1; isInCrashLoop: false`,
@@ -46,7 +46,7 @@ testScripts({
   'crash loop: the exit of a server with 0 does not make the next crash an early one': [
     server,
     `
-      ${forKids(1, 2, crash)}; advance 61000ms;
+      ${forKids(1, 2, crash)}; runFor 61000ms;
       ${forKids(3, 3, `kidN dies exitCode=0: gone kidN; ${restart}`)}; kid4 dies: gone kid4;
       isInCrashLoop: false`,
   ],
@@ -55,8 +55,8 @@ testScripts({
     `
       ${unitIsUp}; ${forKids(2, 3, `kidN dies: gone kidN; ${refork}`)};
       ${forKids(4, 4, `kidN dies: gone kidN, crashLoop; ${refork}`)};
-      ${forKids(5, 7, `kidN dies: gone kidN; ${refork}`)}; advance 9999ms; isInCrashLoop: true;
-      advance 1ms; isInCrashLoop: false`,
+      ${forKids(5, 7, `kidN dies: gone kidN; ${refork}`)}; runFor 9999ms; isInCrashLoop: true;
+      runFor 1ms; isInCrashLoop: false`,
   ],
   'crash loop: cluster workers that exit with 0 do not count': [
     forking,
@@ -76,7 +76,7 @@ testScripts({
   ],
   'restart backoff: is not reported if it is over already': [
     server,
-    forKids(1, 6, `advance 1000ms; kidN dies exitCode=0: gone kidN; ${restart}`),
+    forKids(1, 6, `runFor 1000ms; kidN dies exitCode=0: gone kidN; ${restart}`),
   ],
   'restart backoff: the successor of a kid that has served does not wait until that is reaped': [
     server,
@@ -99,14 +99,14 @@ testScripts({
     delayed,
     `
       kid1 violatesProtocol: kill kid1 reason="protocol"; turn;
-      kid1 dies: gone kid1, restartDelayed kid1 1000ms; advance 1000ms: spawn kid2`,
+      kid1 dies: gone kid1, restartDelayed kid1 1000ms; runFor 1000ms: spawn kid2`,
   ],
   'restartDelay: applies while the predecessor with the same index still drains': [
     delayed,
     `
       kid1 recycleRequested; turn: spawn kid2;
       kid2 sends idle slots=1: up kid2, leaving kid1 reason="asked", send leave to kid1;
-      kid2 dies: gone kid2, restartDelayed kid2 1000ms; advance 999ms; advance 1ms: spawn kid3`,
+      kid2 dies: gone kid2, restartDelayed kid2 1000ms; runFor 999ms; runFor 1ms: spawn kid3`,
   ],
   'restartDelay: a dying cluster worker does not delay the successor of its unit': [
     { ...forking, restartDelay: 1_000 },

@@ -18,66 +18,66 @@ testScripts({
     [
       { startKids: 1, maxKids: 1 },
       `
-      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; advance 4ms;
-      kidStates: ordered; advance 1ms; kidStates: late; advance 994ms;
-      advance 1ms: kill kid1 reason="accept timeout", spawn kid2`,
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; runFor 4ms;
+      kidStates: ordered; runFor 1ms; kidStates: late; runFor 994ms;
+      runFor 1ms: kill kid1 reason="accept timeout", spawn kid2`,
     ],
   'readyTimeout: a kid that is not up in time is killed': [
     { readyTimeout: 10000 },
     `
-      startWithoutKids; turn: watch listener0, spawn kid1; advance 9999ms;
-      advance 1ms: kill kid1 reason="ready timeout"`,
+      startWithoutKids; turn: watch listener0, spawn kid1; runFor 9999ms;
+      runFor 1ms: kill kid1 reason="ready timeout"`,
   ],
   'acceptTimeout: a late kid that answers in time is not killed': [
     { startKids: 1, maxKids: 1 },
     `
-      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; advance 999ms;
-      kid1 accepts 1; advance 5000ms: watch listener0; kidStates: busy`,
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; runFor 999ms;
+      kid1 accepts 1; runFor 5000ms: watch listener0; kidStates: busy`,
   ],
   'connectionTimeout: a one-slot kid is killed when its connection exceeds it': [
     { startKids: 1, maxKids: 1, connectionTimeout: 2000 },
     `
       kid1 acceptsNewClient; kid1 sends label seq=1 text="GET /slow";
-      advance 1999ms: watch listener0;
-      advance 1ms: kill kid1 reason="connection timeout", spawn kid2`,
+      runFor 1999ms: watch listener0;
+      runFor 1ms: kill kid1 reason="connection timeout", spawn kid2`,
   ],
   'connectionTimeout: a kid with several slots gets one more second to close the connection itself':
     [
       { startKids: 1, maxKids: 1, connectionTimeout: 2000, slots: 2 },
       `
-      kid1 acceptsNewClient; advance 2999ms: watch listener0;
-      advance 1ms: kill kid1 reason="connection timeout", spawn kid2`,
+      kid1 acceptsNewClient; runFor 2999ms: watch listener0;
+      runFor 1ms: kill kid1 reason="connection timeout", spawn kid2`,
     ],
   'connectionTimeout: a connection that finishes in time causes no later kill': [
     { startKids: 1, maxKids: 1, connectionTimeout: 2000 },
     `
-      kid1 acceptsNewClient; advance 1999ms: watch listener0;
-      kid1 finishesConnection: done kid1 count=1; advance 60000ms`,
+      kid1 acceptsNewClient; runFor 1999ms: watch listener0;
+      kid1 finishesConnection: done kid1 count=1; runFor 60000ms`,
   ],
   'connectionTimeout: applies to the oldest connection, not the newest': [
     { startKids: 1, maxKids: 1, connectionTimeout: 2000, slots: 2 },
     `
-      kid1 acceptsNewClient; advance 1000ms: watch listener0; kid1 acceptsNewClient;
-      advance 2000ms: watch listener0, kill kid1 reason="connection timeout", spawn kid2`,
+      kid1 acceptsNewClient; runFor 1000ms: watch listener0; kid1 acceptsNewClient;
+      runFor 2000ms: watch listener0, kill kid1 reason="connection timeout", spawn kid2`,
   ],
   'stopTimeout: a draining kid is killed when it expires': [
     { startKids: 1, maxKids: 1, stopTimeout: 30000, readyTimeout: never },
     `
       kid1 acceptsNewClient; kid1 sends leaving reason="tired": leaving kid1 reason="tired";
-      advance 29999ms: watch listener0, spawn kid2; advance 1ms: kill kid1 reason="stop timeout"`,
+      runFor 29999ms: watch listener0, spawn kid2; runFor 1ms: kill kid1 reason="stop timeout"`,
   ],
   'closed status pipe: a kid that closed its pipe but keeps running is killed after acceptTimeout':
     [
       { startKids: 1 },
       `
-      kid1 hangsUp; kid1 hangsUp; advance 999ms: spawn kid2;
-      advance 1ms: kill kid1 reason="closed its pipe"`,
+      kid1 hangsUp; kid1 hangsUp; runFor 999ms: spawn kid2;
+      runFor 1ms: kill kid1 reason="closed its pipe"`,
     ],
   'lateAfter: orders that become late in the same turn double the extra orders only once': [
     { startKids: 4 },
     `
       connect 2 clients + turn: unwatch listener0, order kid4 to accept 1, order kid3 to accept 1;
-      advance 5ms: order kid2 to accept 1, order kid1 to accept 1;
+      runFor 5ms: order kid2 to accept 1, order kid1 to accept 1;
       kidStates: ordered, ordered, late, late`,
   ],
 })
@@ -129,46 +129,46 @@ testScripts({
   'readyTimeout: an app that exceeds it is asked to exit, and is killed 5 s later': [
     program,
     `
-      startWithoutKids; turn: watch listener0, spawn kid1; advance 9999ms;
-      advance 1ms: send leave to kid1, exceededReadyTimeout kid1; advance 4999ms;
-      advance 1ms: kill kid1 reason="ready timeout"`,
+      startWithoutKids; turn: watch listener0, spawn kid1; runFor 9999ms;
+      runFor 1ms: send leave to kid1, exceededReadyTimeout kid1; runFor 4999ms;
+      runFor 1ms: kill kid1 reason="ready timeout"`,
   ],
   'readyTimeout: an app that has closed its pipe is killed without being asked to exit': [
     program,
     `
       startWithoutKids; turn: watch listener0, spawn kid1; kid1 hangsUp;
-      advance 1000ms: kill kid1 reason="closed its pipe"`,
+      runFor 1000ms: kill kid1 reason="closed its pipe"`,
   ],
   'leaveTimeout: a draining app is killed when it expires, without a second `leave`': [
     program,
     `
       parkServer: send leave to kid1, unwatch listener0, serverParked; turn;
-      advance 30000ms: kill kid1 reason="stop timeout"`,
+      runFor 30000ms: kill kid1 reason="stop timeout"`,
   ],
   'queued reload: a kid without readyTimeout gets 10 s from its spawn': [
     unlimited,
     `
-      startWithoutKids; turn: watch listener0, spawn kid1; advance 4000ms; reloadQueued;
-      advance 5999ms; advance 1ms: send leave to kid1, exceededReadyTimeout kid1`,
+      startWithoutKids; turn: watch listener0, spawn kid1; runFor 4000ms; reloadQueued;
+      runFor 5999ms; runFor 1ms: send leave to kid1, exceededReadyTimeout kid1`,
   ],
   'queued reload: an explicit readyTimeout is not shortened': [
     { ...program, readyTimeout: 20_000 },
     `
-      startWithoutKids; turn: watch listener0, spawn kid1; reloadQueued; advance 19999ms;
-      advance 1ms: send leave to kid1, exceededReadyTimeout kid1`,
+      startWithoutKids; turn: watch listener0, spawn kid1; reloadQueued; runFor 19999ms;
+      runFor 1ms: send leave to kid1, exceededReadyTimeout kid1`,
   ],
   "connectionTimeout: restarts for each connection of a sequential kid's batch": [
     { startKids: 1, maxKids: 1, slots: 2, isSequential: true, connectionTimeout: 100 },
     `
       connect 2 clients + turn: unwatch listener0, order kid1 to accept 2; kid1 accepts 2;
-      advance 60ms: watch listener0; kid1 finishesConnection: done kid1 count=1; kidStates: busy;
-      advance 99ms; advance 1ms: kill kid1 reason="connection timeout", spawn kid2`,
+      runFor 60ms: watch listener0; kid1 finishesConnection: done kid1 count=1; kidStates: busy;
+      runFor 99ms; runFor 1ms: kill kid1 reason="connection timeout", spawn kid2`,
   ],
   'connectionTimeout: a kid that enforces it itself is killed only 1 s later': [
     { startKids: 1, maxKids: 1, kidEnforcesConnectionTimeout: true, connectionTimeout: 100 },
     `
-      kid1 acceptsNewClient; turn: watch listener0; advance 1099ms;
-      advance 1ms: kill kid1 reason="connection timeout", spawn kid2`,
+      kid1 acceptsNewClient; turn: watch listener0; runFor 1099ms;
+      runFor 1ms: kill kid1 reason="connection timeout", spawn kid2`,
   ],
 })
 

@@ -9,7 +9,7 @@ testScripts({
     { startKids: 1, maxKids: 2 },
     `
       kid1 acceptsNewClient; connect 1 client + turn: spawn kid2; kidStates: busy, pending;
-      advance 10000ms: kill kid2 reason="ready timeout", spawn kid3`,
+      runFor 10000ms: kill kid2 reason="ready timeout", spawn kid3`,
   ],
 })
 
@@ -184,7 +184,7 @@ testScripts({
     {},
     `
       startWithoutKids; turn: watch listener0, spawn kid1;
-      advance 10000ms: kill kid1 reason="ready timeout"; kid1 dies: gone kid1;
+      runFor 10000ms: kill kid1 reason="ready timeout"; kid1 dies: gone kid1;
       turn: unwatch listener0, close listener0, serverStopped`,
   ],
   'startup: once one initial kid is up, the failed ones are replaced': [
@@ -199,8 +199,8 @@ testScripts({
       kid1 dies: gone kid1; turn: spawn kid3; kid3 dies: gone kid3; turn: spawn kid4;
       kid4 dies: gone kid4; turn: spawn kid5; kid5 dies: gone kid5; turn: spawn kid6;
       kid6 dies: gone kid6; turn: spawn kid7; kid7 dies: gone kid7, spawnBackoff 1000ms;
-      advance 999ms; advance 1ms: spawn kid8; kid8 dies: gone kid8, spawnBackoff 2000ms;
-      advance 1999ms; advance 1ms: spawn kid9; kid9 sends idle slots=1: up kid9;
+      runFor 999ms; runFor 1ms: spawn kid8; kid8 dies: gone kid8, spawnBackoff 2000ms;
+      runFor 1999ms; runFor 1ms: spawn kid9; kid9 sends idle slots=1: up kid9;
       kid9 dies: gone kid9; turn: spawn kid10 (one that came up ends it)`,
   ],
   'restart backoff: an empty pool still tries one kid per second': [
@@ -210,11 +210,11 @@ testScripts({
       kid3 dies: gone kid3; turn: spawn kid4; kid4 sends idle slots=1: up kid4;
       kid4 dies: gone kid4, crashLoop; turn: spawn kid5; kid5 sends idle slots=1: up kid5;
       kid5 dies: gone kid5; turn: spawn kid6; kid6 sends idle slots=1: up kid6;
-      kid6 dies: gone kid6, spawnBackoff 1000ms; turn; advance 999ms; advance 1ms: spawn kid7;
+      kid6 dies: gone kid6, spawnBackoff 1000ms; turn; runFor 999ms; runFor 1ms: spawn kid7;
       kid7 sends idle slots=1: up kid7; kid7 dies: gone kid7, spawnBackoff 2000ms;
-      advance 1500ms (the backoff lasts two seconds); kid1 dies: gone kid1;
+      runFor 1500ms (the backoff lasts two seconds); kid1 dies: gone kid1;
       turn: spawn kid8 (but not with nobody there); kid8 sends idle slots=1: up kid8;
-      kid8 dies: gone kid8; advance 499ms`,
+      kid8 dies: gone kid8; runFor 499ms`,
   ],
   'restart backoff: a starting kid that closes its pipe is not replaced until it has exited': [
     { startKids: 1, maxKids: 1 },
@@ -231,8 +231,8 @@ testScripts({
   'closed status pipe: a pending kid that keeps running is killed after acceptTimeout': [
     { startKids: 1, maxKids: 1 },
     `
-      kid1 dies: gone kid1; turn: spawn kid2; kid2 hangsUp; advance 999ms;
-      advance 1ms: kill kid2 reason="closed its pipe", spawn kid3`,
+      kid1 dies: gone kid1; turn: spawn kid2; kid2 hangsUp; runFor 999ms;
+      runFor 1ms: kill kid2 reason="closed its pipe", spawn kid3`,
   ],
   'closed status pipe: a kid that closed its pipe before it was up is ordered at most once': [
     { maxKids: 1 },

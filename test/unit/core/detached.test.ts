@@ -91,21 +91,21 @@ testScripts({
   'detach: a surplus kid is not retired while it has detached connections': [
     { startKids: 1, maxKids: 4, minKids: 0, maxSpare: 0, minSpare: 0, idleTimeout: 100 },
     `
-      kid1 acceptsNewClient; turn: watch listener0; kid1 sends detach seq=1 count=1; advance 5000ms;
+      kid1 acceptsNewClient; turn: watch listener0; kid1 sends detach seq=1 count=1; runFor 5000ms;
       kid1 sends ended count=1: done kid1 count=1;
-      advance 5000ms: leaving kid1 reason="retire", send leave to kid1`,
+      runFor 5000ms: leaving kid1 reason="retire", send leave to kid1`,
   ],
   'detach: of two surplus kids, the one without detached connections retires': [
     { startKids: 3, maxKids: 4, minKids: 0, minSpare: 1, maxSpare: 2 },
     `
       kid3 acceptsNewClient; kid3 sends detach seq=1 count=1;
-      advance 21000ms: watch listener0, leaving kid2 reason="retire", send leave to kid2`,
+      runFor 21000ms: watch listener0, leaving kid2 reason="retire", send leave to kid2`,
   ],
   'detach: a draining kid stays until its detached connections end or its timeout expires': [
     { startKids: 1, maxKids: 1 },
     `
       kid1 acceptsNewClient; turn: watch listener0; kid1 sends detach seq=1 count=1;
       gracefulStop: unwatch listener0; turn: send leave to kid1, close listener0;
-      advance 30000ms: kill kid1 reason="stop timeout"`,
+      runFor 30000ms: kill kid1 reason="stop timeout"`,
   ],
 })

@@ -120,9 +120,9 @@ testScripts({
   'minSpare: a starting kid counts as a spare, so a burst does not spawn one kid per connection': [
     { minKids: 0, minSpare: 2, maxSpare: 4, maxKids: 64, startKids: 2, slots: 4 },
     `
-      advance 2000ms;
+      runFor 2000ms;
       connect 8 clients + turn: unwatch listener0, order kid2 to accept 4, order kid1 to accept 4;
-      kid1 accepts 4; kid2 accepts 4; advance 1001ms: watch listener0, spawn kid3; turn; turn; turn;
+      kid1 accepts 4; kid2 accepts 4; runFor 1001ms: watch listener0, spawn kid3; turn; turn; turn;
       turn; turn; kidStates: busy, busy, pending (the first of its second);
       connect 4 clients + turn: unwatch listener0; turn; turn; turn; turn; turn;
       kidStates: busy, busy, pending (four wait, and it has four slots);
@@ -132,7 +132,7 @@ testScripts({
   'on-demand pool: no kid is spawned until a client connects': [
     { startKids: 0, minKids: 0, minSpare: 0, maxKids: 4, idleTimeout: 60000 },
     `
-      startWithoutKids; turn: watch listener0; advance 10000ms;
+      startWithoutKids; turn: watch listener0; runFor 10000ms;
       connect 1 client + turn: unwatch listener0, spawn kid1; kid1 sends idle slots=1: up kid1;
       turn: order kid1 to accept 1; kid1 accepts 1; kid1 finishesConnection: done kid1 count=1;
       turn: watch listener0; kidStates: idle`,
@@ -141,9 +141,9 @@ testScripts({
     { startKids: 0, minKids: 0, minSpare: 0, maxKids: 4, idleTimeout: 60000 },
     `
       startWithoutKids; connect 1 client + turn: spawn kid1; turn; kid1 sends idle slots=1: up kid1;
-      turn: order kid1 to accept 1; kid1 accepts 1; advance 90000ms: watch listener0;
-      kid1 finishesConnection: done kid1 count=1; turn; advance 59000ms (not before);
-      advance 2000ms: leaving kid1 reason="retire", send leave to kid1; kid1 dies: gone kid1;
+      turn: order kid1 to accept 1; kid1 accepts 1; runFor 90000ms: watch listener0;
+      kid1 finishesConnection: done kid1 count=1; turn; runFor 59000ms (not before);
+      runFor 2000ms: leaving kid1 reason="retire", send leave to kid1; kid1 dies: gone kid1;
       kidStates;
       connect 1 client + turn: unwatch listener0, spawn kid2
         (and the next connection starts another)`,
@@ -156,20 +156,20 @@ testScripts({
       turn: spawn kid2; kid2 dies: gone kid2; turn: spawn kid3; kid3 dies: gone kid3;
       turn: spawn kid4; kid4 dies: gone kid4; turn: spawn kid5;
       kid5 dies: gone kid5, spawnBackoff 1000ms; turn;
-      advance 999ms: overloadBegan (a backoff follows the fifth); advance 2ms: spawn kid6`,
+      runFor 999ms: overloadBegan (a backoff follows the fifth); runFor 2ms: spawn kid6`,
   ],
   'poolFull event: is reported once, and only together with an overload': [
     { minKids: 0, minSpare: 1, maxSpare: 2, maxKids: 2, startKids: 2 },
     `
       connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
       kid1 accepts 1; kid2 accepts 1; connect 3 clients + turn (not at once);
-      advance 5000ms: overloadBegan, poolFull kids=2; connect 1 client + turn; advance 5000ms`,
+      runFor 5000ms: overloadBegan, poolFull poolSize=2; connect 1 client + turn; runFor 5000ms`,
   ],
   'poolFull: is never reported for a fixed pool': [
     { startKids: 2, maxKids: 2, minKids: 2 },
     `
       connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
-      kid1 accepts 1; kid2 accepts 1; connect 3 clients + turn; advance 5000ms: overloadBegan`,
+      kid1 accepts 1; kid2 accepts 1; connect 3 clients + turn; runFor 5000ms: overloadBegan`,
   ],
   'resize: a pool never shrinks below one kid': [
     { startKids: 3, maxKids: 3, minKids: 3 },
@@ -179,10 +179,10 @@ testScripts({
       resize by=-1: resized maxKids=1; resize by=-1: resized maxKids=1;
       resize by=-1: resized maxKids=1; resize by=-1: resized maxKids=1;
       resize by=-1: resized maxKids=1;
-      advance 1000ms: leaving kid2 reason="retire", send leave to kid2; kid2 dies: gone kid2;
-      advance 1000ms: leaving kid3 reason="retire", send leave to kid3; kid3 dies: gone kid3;
-      advance 1000ms; advance 1000ms; advance 1000ms; advance 1000ms; advance 1000ms;
-      advance 1000ms; advance 1000ms; kidStates: idle; resize by=1: resized maxKids=2;
+      runFor 1000ms: leaving kid2 reason="retire", send leave to kid2; kid2 dies: gone kid2;
+      runFor 1000ms: leaving kid3 reason="retire", send leave to kid3; kid3 dies: gone kid3;
+      runFor 1000ms; runFor 1000ms; runFor 1000ms; runFor 1000ms; runFor 1000ms;
+      runFor 1000ms; runFor 1000ms; kidStates: idle; resize by=1: resized maxKids=2;
       turn: spawn kid4 (and it grows again from there)`,
   ],
   'resize: changes the maximum of an elastic pool, which spawns kids only on demand': [
@@ -190,9 +190,9 @@ testScripts({
     `
       connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
       kid1 accepts 1; kid2 accepts 1; connect 1 client + turn;
-      advance 3000ms: overloadBegan, poolFull kids=2; resize by=1: resized maxKids=3;
+      runFor 3000ms: overloadBegan, poolFull poolSize=2; resize by=1: resized maxKids=3;
       turn: spawn kid3 (for the one who waits); resize by=-1: resized maxKids=2;
-      advance 2000ms: leaving kid2 reason="retire", send leave to kid2, overloadEnded lasted=3000ms;
+      runFor 2000ms: leaving kid2 reason="retire", send leave to kid2, overloadEnded lasted=3000ms;
       kid2 dies: lost kid2 connections=1 unanswered=0, gone kid2`,
   ],
 })

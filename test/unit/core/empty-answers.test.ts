@@ -156,8 +156,8 @@ testScripts({
     `
       connect 8 clients + turn: unwatch listener0, order kid1 to accept 8;
       kid1 failsToAccept code=ENFILE accepted=1: listenerBackoff code=ENFILE;
-      advance 100ms: order kid1 to accept 7; kid1 failsToAccept code=ENFILE accepted=1;
-      advance 100ms: order kid1 to accept 6; kid1 accepts 1; turn: order kid1 to accept 5;
+      runFor 100ms: order kid1 to accept 7; kid1 failsToAccept code=ENFILE accepted=1;
+      runFor 100ms: order kid1 to accept 6; kid1 accepts 1; turn: order kid1 to accept 5;
       kid1 failsToAccept code=ENFILE: listenerBackoff code=ENFILE (and again after that)`,
   ],
   'accept error EMFILE: the kid is drained, finishes its connections and is replaced': [
@@ -180,13 +180,13 @@ testScripts({
     `
       connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
       kid2 failsToAccept code=ENFILE: listenerBackoff code=ENFILE;
-      advance 100ms: order kid1 to accept 1; kid1 accepts 1;
-      kid1 finishesConnection: done kid1 count=1; advance 100ms: watch listener0;
-      kid1 acceptsNewClient; advance 100ms: watch listener0;
-      kid1 finishesConnection: done kid1 count=1; advance 100ms; kid1 acceptsNewClient;
-      advance 100ms: watch listener0; kid1 finishesConnection: done kid1 count=1; advance 100ms;
-      kid1 acceptsNewClient; advance 100ms: watch listener0;
-      kid1 finishesConnection: done kid1 count=1; advance 100ms`,
+      runFor 100ms: order kid1 to accept 1; kid1 accepts 1;
+      kid1 finishesConnection: done kid1 count=1; runFor 100ms: watch listener0;
+      kid1 acceptsNewClient; runFor 100ms: watch listener0;
+      kid1 finishesConnection: done kid1 count=1; runFor 100ms; kid1 acceptsNewClient;
+      runFor 100ms: watch listener0; kid1 finishesConnection: done kid1 count=1; runFor 100ms;
+      kid1 acceptsNewClient; runFor 100ms: watch listener0;
+      kid1 finishesConnection: done kid1 count=1; runFor 100ms`,
   ],
   'empty answers to orders: a kid that starts draining while an order is in transit is not killed':
     [
@@ -208,7 +208,7 @@ testScripts({
     { startKids: 2, maxKids: 2 },
     `
       connect 2 clients + turn: unwatch listener0, order kid2 to accept 1, order kid1 to accept 1;
-      kid1 accepts 0; turn; advance 5ms; kid2 accepts 1; kid2 finishesConnection: done kid2 count=1;
+      kid1 accepts 0; turn; runFor 5ms; kid2 accepts 1; kid2 finishesConnection: done kid2 count=1;
       turn: order kid2 to accept 1 (a suspect would come first)`,
   ],
 })

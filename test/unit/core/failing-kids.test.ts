@@ -125,19 +125,19 @@ testScripts({
   ],
   'failing kid: the rotation outlasts a pause of under 1 s': [
     fixedPool(3),
-    `${kid3Fails}; advance 999ms; kid2 acceptsNewClient`,
+    `${kid3Fails}; runFor 999ms; kid2 acceptsNewClient`,
   ],
   'failing kid: the rotation outlasts a pause while a connection is open': [
     fixedPool(3),
     `
-      ${kid3Fails}; kid2 acceptsNewClient; turn: watch listener0; advance 5000ms;
+      ${kid3Fails}; kid2 acceptsNewClient; turn: watch listener0; runFor 5000ms;
       kid1 acceptsNewClient`,
   ],
   'failing kid: a failure that follows its done also undoes the use': [
     fixedPool(3),
     `
       ${kid3Fails}; kid2 acceptsNewClient; turn: watch listener0;
-      kid2 finishesConnection: done kid2 count=1; kid2 sends failure; advance 1000ms;
+      kid2 finishesConnection: done kid2 count=1; kid2 sends failure; runFor 1000ms;
       kid3 acceptsNewClient`,
   ],
 })

@@ -25,15 +25,15 @@ testScripts({
     { ...oneApp, retriesStart: true, retryDelay: 3_000 },
     `
       startWithoutKids; turn: watch listener0, spawn kid1; kid1 dies: gone kid1;
-      turn: startFailed retryIn=3000ms; advance 2999ms; advance 1ms: spawn kid2;
-      kid2 dies: gone kid2; turn: startFailed retryIn=3000ms; advance 3000ms: spawn kid3;
+      turn: startFailed retryIn=3000ms; runFor 2999ms; runFor 1ms: spawn kid2;
+      kid2 dies: gone kid2; turn: startFailed retryIn=3000ms; runFor 3000ms: spawn kid3;
       kid3 sends idle slots=1: up kid3; turn; kidStates: idle`,
   ],
   'retryStart: kids that start together fail as one attempt, and are retried together': [
     { startKids: 2, retriesStart: true },
     `
       startWithoutKids; turn: watch listener0, spawn kid1; turn: spawn kid2; kid1 dies: gone kid1;
-      turn; kid2 dies: gone kid2; turn: startFailed retryIn=1000ms; advance 1000ms: spawn kid3;
+      turn; kid2 dies: gone kid2; turn: startFailed retryIn=1000ms; runFor 1000ms: spawn kid3;
       turn: spawn kid4; turn; kidStates: pending, pending`,
   ],
   'first start: restartDelay does not apply to its attempts': [

@@ -160,7 +160,7 @@ testScripts({
     { startKids: 3 },
     `
       kid3 dies: gone kid3; turn: spawn kid4; freezePool thawsOnStart;
-      kid4 sends idle slots=1: up kid4; kid2 dies: gone kid2; advance 1000ms: spawn kid5;
+      kid4 sends idle slots=1: up kid4; kid2 dies: gone kid2; runFor 1000ms: spawn kid5;
       kid5 sends idle slots=1: up kid5, thawed kid5`,
   ],
   'frozen pool after a failed start: without a kid, there is no pause and no thaw': [
@@ -177,7 +177,7 @@ testScripts({
     {},
     `
       freezePool thawsOnStart; taskLimit kidsThatFit=2;
-      kid2 sends leaving reason="tired": leaving kid2 reason="tired"; advance 5000ms;
+      kid2 sends leaving reason="tired": leaving kid2 reason="tired"; runFor 5000ms;
       nextTurnIn: 1000ms; kid2 dies: gone kid2; turn: spawn kid3`,
   ],
   'frozen pool: ends when only a cluster primary is left': [

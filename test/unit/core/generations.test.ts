@@ -259,7 +259,7 @@ testScripts({
     { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 },
     `
       parkServer: send leave to kid1, send leave to kid2, unwatch listener0, serverParked;
-      kid1 dies: gone kid1; kid2 dies: gone kid2; connect 3 clients (nobody looks); advance 60000ms;
+      kid1 dies: gone kid1; kid2 dies: gone kid2; connect 3 clients (nobody looks); runFor 60000ms;
       reload; turn: spawn kid3; turn: spawn kid4; kid3 sends idle slots=1: up kid3, reloaded;
       turn: order kid3 to accept 1`,
   ],

@@ -18,41 +18,41 @@ testScripts({
     [
       single,
       `
-      kidsSupport pings; advance 10001ms; tick: send ping to kid1; kid1 inspectionBegins;
-      advance 1000ms; tick; kid1 inspectionEnds; tick: send ping to kid1`,
+      kidsSupport pings; runFor 10001ms; tick: send ping to kid1; kid1 inspectionBegins;
+      runFor 1000ms; tick; kid1 inspectionEnds; tick: send ping to kid1`,
     ],
   'pingAll event: pings an idle kid at once, unless it has just sent a status': [
     single,
     `
-      kidsSupport pings; tick; advance 1000ms; pingAll; tick; advance 1ms;
+      kidsSupport pings; tick; runFor 1000ms; pingAll; tick; runFor 1ms;
       pingAll: send ping to kid1`,
   ],
   'pingAll event: a kid counts as blocked 500 ms after the ping': [
     single,
     `
-      kidsSupport pings; advance 1001ms; pingAll: send ping to kid1; advance 499ms; pingAll;
-      kidStates: idle; advance 1ms; pingAll; kidStates: late`,
+      kidsSupport pings; runFor 1001ms; pingAll: send ping to kid1; runFor 499ms; pingAll;
+      kidStates: idle; runFor 1ms; pingAll; kidStates: late`,
   ],
   'stopped kid: is killed when its order is overdue and clients wait': [
     single,
     `
       kidsSupport pings; connect 2 clients + turn: unwatch listener0, order kid1 to accept 1;
-      advance 999ms: overloadBegan; kid1 isSuspendedBySignal; advance 1ms: send ping to kid1;
+      runFor 999ms: overloadBegan; kid1 isSuspendedBySignal; runFor 1ms: send ping to kid1;
       kid1 isSuspendedBySignal: kill kid1 reason="accept timeout"`,
   ],
   'stopped kid: is killed only after clients have waited for half the timeout': [
     single,
     `
-      kidsSupport pings; advance 1001ms; pingAll: send ping to kid1; advance 500ms; pingAll;
-      advance 500ms; connect 1 client + turn: unwatch listener0; advance 499ms: overloadBegan;
-      kid1 isSuspendedBySignal; advance 1ms;
+      kidsSupport pings; runFor 1001ms; pingAll: send ping to kid1; runFor 500ms; pingAll;
+      runFor 500ms; connect 1 client + turn: unwatch listener0; runFor 499ms: overloadBegan;
+      kid1 isSuspendedBySignal; runFor 1ms;
       kid1 isSuspendedBySignal: kill kid1 reason="accept timeout"`,
   ],
   'stopped kid: is not killed while it drains': [
     single,
     `
       kidsSupport pings; connect 2 clients + turn: unwatch listener0, order kid1 to accept 1;
-      advance 1000ms: overloadBegan, send ping to kid1;
+      runFor 1000ms: overloadBegan, send ping to kid1;
       kid1 sends leaving reason="tired": leaving kid1 reason="tired"; kid1 isSuspendedBySignal`,
   ],
   'stopped kid: is not killed for an unanswered standing order': [
@@ -60,7 +60,7 @@ testScripts({
     `
       kidsSupport standingOrders;
       connect 3 clients + turn: unwatch listener0, order kid1 to accept 1; kid1 accepts 1;
-      turn: standingOrder kid1 to accept 1; advance 2000ms: overloadBegan;
+      turn: standingOrder kid1 to accept 1; runFor 2000ms: overloadBegan;
       kid1 isSuspendedBySignal`,
   ],
 })

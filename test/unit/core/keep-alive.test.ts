@@ -207,15 +207,15 @@ testScripts({
   'keep-alive `room` notice: goes to a kid whose requests waited while it was blocked': [
     { startKids: 2, maxKids: 2 },
     `
-      kid2 acceptsAndParksNewClient seq=1; advance 1000ms; kid2 sends waiting count=1;
+      kid2 acceptsAndParksNewClient seq=1; runFor 1000ms; kid2 sends waiting count=1;
       kidStates: idle, idle; turn: send roomInOtherKids to kid2; kid2 sends waiting count=0;
-      advance 1000ms`,
+      runFor 1000ms`,
   ],
   'keep-alive `room` notice: is not sent while requests are waiting in the other kids too': [
     { startKids: 2, maxKids: 2 },
     `
-      kid2 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2; advance 1000ms;
-      kid1 sends waiting count=1; kid2 sends waiting count=1; advance 1000ms`,
+      kid2 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2; runFor 1000ms;
+      kid1 sends waiting count=1; kid2 sends waiting count=1; runFor 1000ms`,
   ],
   'drain grace: the maxKids limit also applies in a stop with an explicit drainGrace': [
     { startKids: 3, maxKids: 3, pick: 'fair', hasExplicitDrainGrace: true },
@@ -223,37 +223,37 @@ testScripts({
       kid1 acceptsAndParksNewClient seq=1; kid2 acceptsAndParksNewClient seq=2;
       kid3 acceptsAndParksNewClient seq=3; resize by=-1: resized maxKids=2;
       gracefulStop: unwatch listener0;
-      advance 1ms: send leave to kid1, send leave to kid2, send leave to kid3, close listener0,
+      runFor 1ms: send leave to kid1, send leave to kid2, send leave to kid3, close listener0,
         send closeParked to kid1 reason="too many"`,
   ],
   'drain grace: without drainGrace, a stop closes idle connections after 1 s': [
     { startKids: 3, maxKids: 3, pick: 'fair' },
     `
       kid1 acceptsAndParksNewClient seq=1; kid2 acceptsAndParksNewClient seq=2;
-      kid1 sends leaving reason="tired": leaving kid1 reason="tired"; advance 1000ms: spawn kid4;
+      kid1 sends leaving reason="tired": leaving kid1 reason="tired"; runFor 1000ms: spawn kid4;
       kid3 acceptsNewClient; turn: watch listener0; gracefulStop: unwatch listener0;
       turn: send leave to kid2, send leave to kid3, send leave to kid4, close listener0,
         send closeParked to kid1 reason="stop" (the first has left a second ago);
-      advance 999ms;
-      advance 1ms: kill kid4 reason="stop timeout", send closeParked to kid2 reason="stop";
+      runFor 999ms;
+      runFor 1ms: kill kid4 reason="stop timeout", send closeParked to kid2 reason="stop";
       kid3 sends park seq=3 count=1;
       turn: send closeParked to kid3 reason="stop" (also one that becomes idle later);
-      advance 1000ms (and once)`,
+      runFor 1000ms (and once)`,
   ],
   'drain grace: an upgrade handover does not shorten it': [
     { startKids: 3, maxKids: 3, pick: 'fair' },
     `
       kid1 acceptsAndParksNewClient seq=1; kid2 acceptsAndParksNewClient seq=2;
-      kid1 sends leaving reason="tired": leaving kid1 reason="tired"; advance 1000ms: spawn kid4;
+      kid1 sends leaving reason="tired": leaving kid1 reason="tired"; runFor 1000ms: spawn kid4;
       handOverToNewParent: send leave to kid2, send leave to kid3, send leave to kid4,
         unwatch listener0, close listener0;
-      advance 1000ms: kill kid4 reason="stop timeout"`,
+      runFor 1000ms: kill kid4 reason="stop timeout"`,
   ],
   'drain grace: a stop after an upgrade handover shortens it': [
     { startKids: 1, maxKids: 1 },
     `
       kid1 acceptsAndParksNewClient seq=1;
-      handOverToNewParent: send leave to kid1, unwatch listener0, close listener0; advance 1000ms;
+      handOverToNewParent: send leave to kid1, unwatch listener0, close listener0; runFor 1000ms;
       gracefulStop; turn: send closeParked to kid1 reason="stop"`,
   ],
   'waiting requests: cause a spawn while no kid is idle': [
@@ -261,15 +261,15 @@ testScripts({
     `
       kid1 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2;
       kid1 sends resume seq=1 count=1; kid1 sends waiting count=1; turn: spawn kid2;
-      advance 100ms (one on its way will do for one); kid2 sends idle slots=1: up kid2; turn;
-      advance 5ms: send roomInOtherKids to kid1 (and the kid gets a room notice)`,
+      runFor 100ms (one on its way will do for one); kid2 sends idle slots=1: up kid2; turn;
+      runFor 5ms: send roomInOtherKids to kid1 (and the kid gets a room notice)`,
   ],
   'waiting requests: cause one spawn per request': [
     { startKids: 1, maxKids: 9 },
     `
       kid1 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2;
       kid1 acceptsAndParksNewClient seq=3; kid1 sends resume seq=1 count=1;
-      kid1 sends waiting count=2; turn: spawn kid2; advance 100ms: spawn kid3`,
+      kid1 sends waiting count=2; turn: spawn kid2; runFor 100ms: spawn kid3`,
   ],
   'waiting requests: cause no spawn once they are no longer waiting': [
     { startKids: 1, maxKids: 3 },
@@ -284,15 +284,15 @@ testScripts({
       kid1 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2;
       kid1 acceptsAndParksNewClient seq=3; kid1 acceptsAndParksNewClient seq=4;
       kid1 sends resume seq=1 count=1; kid1 sends waiting count=3; turn;
-      kid1 sends park seq=1 count=1; advance 1000ms`,
+      kid1 sends park seq=1 count=1; runFor 1000ms`,
   ],
   'waiting requests: are reported as an overload if the pool is full': [
     { startKids: 1, maxKids: 1 },
     `
       kid1 acceptsAndParksNewClient seq=1; kid1 acceptsAndParksNewClient seq=2;
-      kid1 sends resume seq=1 count=1; kid1 sends waiting count=1; turn; advance 99ms;
-      advance 1ms: overloadBegan; kid1 sends done seq=1 count=1: done kid1 count=1;
-      kid1 sends resume seq=2 count=1; turn; advance 1000ms (but every slot is taken);
+      kid1 sends resume seq=1 count=1; kid1 sends waiting count=1; turn; runFor 99ms;
+      runFor 1ms: overloadBegan; kid1 sends done seq=1 count=1: done kid1 count=1;
+      kid1 sends resume seq=2 count=1; turn; runFor 1000ms (but every slot is taken);
       kid1 sends done seq=2 count=1: done kid1 count=1; turn: overloadEnded lasted=100ms`,
   ],
   '`pressure` notice: is also sent to kids that have only parked connections': [
@@ -311,7 +311,7 @@ testScripts({
       `
       kid3 acceptsAndParksNewClient seq=1; kid2 acceptsNewClient;
       kid2 finishesConnection: done kid2 count=1;
-      advance 21000ms: watch listener0, leaving kid2 reason="retire", send leave to kid2`,
+      runFor 21000ms: watch listener0, leaving kid2 reason="retire", send leave to kid2`,
     ],
 })
 
@@ -321,7 +321,7 @@ testScripts({
     `
       kid1 sends adopted count=2; kid2 sends adopted count=1;
       connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
-      kid2 sends waiting count=1; advance 19ms; kidStates: idle, ordered`,
+      kid2 sends waiting count=1; runFor 19ms; kidStates: idle, ordered`,
   ],
 })
 
@@ -330,10 +330,10 @@ testScripts({
     { startKids: 1, maxKids: 1, hasExplicitDrainGrace: true },
     `
       kid1 sends adopted count=1; gracefulStop: unwatch listener0;
-      turn: send leave to kid1, close listener0; advance 5000ms`,
+      turn: send leave to kid1, close listener0; runFor 5000ms`,
   ],
   'reloadStep 0: does not close the idle connections of a kid that is not being replaced': [
     { startKids: 1, maxKids: 1, reloadStep: 0 },
-    'kid1 sends adopted count=1; advance 5000ms',
+    'kid1 sends adopted count=1; runFor 5000ms',
   ],
 })

@@ -21,14 +21,14 @@ testScripts({
   'maxConnections: the last job has no deadline, and its kid drains when it is done': [
     freshKid,
     `
-      ${lastJobRuns}; advance 3600000ms; kidStates: busy, idle;
+      ${lastJobRuns}; runFor 3600000ms; kidStates: busy, idle;
       kid1 finishesConnection: done kid1 count=1;
       turn: leaving kid1 reason="maxConnections", send leave to kid1`,
   ],
   'maxConnections: the successor takes no job beyond maxKids': [
     freshKid,
     `
-      ${lastJobRuns}; connect 1 client + turn: unwatch listener0; advance 100ms: overloadBegan;
+      ${lastJobRuns}; connect 1 client + turn: unwatch listener0; runFor 100ms: overloadBegan;
       kid1 finishesConnection: done kid1 count=1;
       turn: leaving kid1 reason="maxConnections", send leave to kid1, order kid2 to accept 1`,
   ],
@@ -51,22 +51,22 @@ testScripts({
   'maxConnections: with leaveTimeout, the job has that long, and is signalled after half of it': [
     { ...freshKid, leaveTimeout: 10_000, hasExplicitLeaveTimeout: true },
     `
-      ${lastJobRuns}; advance 4999ms;
-      advance 1ms: leaving kid1 reason="maxConnections", send leave to kid1;
-      connect 1 client + turn: unwatch listener0; advance 4999ms: overloadBegan;
-      advance 1ms: kill kid1 reason="stop timeout", order kid2 to accept 1`,
+      ${lastJobRuns}; runFor 4999ms;
+      runFor 1ms: leaving kid1 reason="maxConnections", send leave to kid1;
+      connect 1 client + turn: unwatch listener0; runFor 4999ms: overloadBegan;
+      runFor 1ms: kill kid1 reason="stop timeout", order kid2 to accept 1`,
   ],
   'maxConnections: hangTimeout applies to the last job': [
     { ...freshKid, hangTimeout: 2_000 },
     `
       kidsSupport pings; ${lastJobRuns};
-      advanceWithTicks 4000ms blockedKid=1: send ping to kid1, kill kid1 reason="hangs"`,
+      runWithTicksFor 4000ms blockedKid=1: send ping to kid1, kill kid1 reason="hangs"`,
   ],
   'maxConnections: maxRss gives the last job a deadline': [
     freshKid,
     `
       ${lastJobRuns}; kid1 exceedsMaxRss;
-      advance 1000ms: leaving kid1 reason="maxRss: 300 MB", send leave to kid1`,
+      runFor 1000ms: leaving kid1 reason="maxRss: 300 MB", send leave to kid1`,
   ],
   'maxConnections: a reload drains a kid that is on its last job': [
     freshKid,
@@ -79,14 +79,14 @@ testScripts({
     freshKid,
     `
       ${lastJobRuns}; reload; turn: spawn kid3; kid3 dies: gone kid3, reloadFailed kid3;
-      advance 60000ms; kid1 finishesConnection: done kid1 count=1;
+      runFor 60000ms; kid1 finishesConnection: done kid1 count=1;
       turn: leaving kid1 reason="maxConnections", send leave to kid1`,
   ],
   'maxConnections: a reload that sets leaveTimeout does not shorten the last job': [
     freshKid,
     `
-      ${lastJobRuns}; advance 60000ms; reloadWithLeaveTimeout 16000ms; turn: spawn kid3;
-      advance 1000ms`,
+      ${lastJobRuns}; runFor 60000ms; reloadWithLeaveTimeout 16000ms; turn: spawn kid3;
+      runFor 1000ms`,
   ],
   'maxConnections: a stop serves the backlog with the successor': [
     freshKid,
@@ -105,7 +105,7 @@ testScripts({
     { ...freshKid, ...parks },
     `
       ${lastIsParked}; turn; kid1 sends resume seq=1 count=1; kid2 sends idle slots=1: up kid2;
-      advance 60000ms; kid1 sends park seq=1 count=1;
+      runFor 60000ms; kid1 sends park seq=1 count=1;
       turn: leaving kid1 reason="maxConnections", send leave to kid1`,
   ],
   'maxConnections: a kid whose parked connections are idle drains when it says so': [
@@ -117,8 +117,8 @@ testScripts({
   'maxConnections: a silent client delays the drain by 2 s': [
     { ...freshKid, ...parks },
     `
-      ${lastIsParked}; advance 1999ms;
-      advance 1ms: leaving kid1 reason="maxConnections", send leave to kid1`,
+      ${lastIsParked}; runFor 1999ms;
+      runFor 1ms: leaving kid1 reason="maxConnections", send leave to kid1`,
   ],
   'maxConnections: a reload is checked while all old kids are between jobs': [
     freshKid,
@@ -130,37 +130,37 @@ testScripts({
   'maxAge: a busy kid is signalled, is reported once, and drains after its job': [
     agingKid,
     `
-      kid1 acceptsNewClient; turn: watch listener0; advance 60000ms: spawn kid2;
-      kid2 sends idle slots=1: up kid2, send maxAgeExpired to kid1; advance 29999ms;
-      advance 1ms: exceededMaxAge kid1 lasted=30000ms; advance 20000ms;
+      kid1 acceptsNewClient; turn: watch listener0; runFor 60000ms: spawn kid2;
+      kid2 sends idle slots=1: up kid2, send maxAgeExpired to kid1; runFor 29999ms;
+      runFor 1ms: exceededMaxAge kid1 lasted=30000ms; runFor 20000ms;
       kid1 finishesConnection: done kid1 count=1;
       turn: leaving kid1 reason="maxAge", send leave to kid1`,
   ],
   'maxAge: also reaches a kid that is on its last job for maxConnections': [
     { ...freshKid, maxAge: 60_000 },
     `
-      ${lastJobRuns}; advance 60000ms: send maxAgeExpired to kid1, spawn kid3;
+      ${lastJobRuns}; runFor 60000ms: send maxAgeExpired to kid1, spawn kid3;
       kid3 sends idle slots=1: up kid3, leaving kid2 reason="maxAge", send leave to kid2`,
   ],
   'maxAge: with leaveTimeout, a busy kid drains at once': [
     { ...agingKid, hasExplicitLeaveTimeout: true },
     `
-      kid1 acceptsNewClient; turn: watch listener0; advance 60000ms: spawn kid2;
+      kid1 acceptsNewClient; turn: watch listener0; runFor 60000ms: spawn kid2;
       kid2 sends idle slots=1: up kid2, leaving kid1 reason="maxAge", send leave to kid1`,
   ],
   'maxAge: with reloadStep 0, the successor starts after the job': [
     { ...agingKid, reloadStep: 0 },
     `
-      kid1 acceptsNewClient; turn: watch listener0; advance 60000ms: send maxAgeExpired to kid1;
-      advance 20000ms; kid1 finishesConnection: done kid1 count=1;
+      kid1 acceptsNewClient; turn: watch listener0; runFor 60000ms: send maxAgeExpired to kid1;
+      runFor 20000ms; kid1 finishesConnection: done kid1 count=1;
       turn: leaving kid1 reason="maxAge", send leave to kid1; kid1 dies: gone kid1;
       turn: spawn kid2`,
   ],
   'maxAge: a kid that is starting does not age': [
     { ...oneKid, maxAge: 100 },
     `
-      advance 100ms: spawn kid2; advance 5000ms;
+      runFor 100ms: spawn kid2; runFor 5000ms;
       kid2 sends idle slots=1: up kid2, leaving kid1 reason="maxAge", send leave to kid1;
-      kid1 dies: gone kid1; advance 99ms; advance 1ms: spawn kid3`,
+      kid1 dies: gone kid1; runFor 99ms; runFor 1ms: spawn kid3`,
   ],
 })

@@ -177,8 +177,8 @@ testScripts({
   'memory: a canary waits until there is room for its kid': [
     { startKids: 1, maxKids: 1 },
     `
-      kid1 recycleRequested; turn: spawn kid2; memoryReading kidsThatFit=1;
-      reloadWithCanary 60000ms: canaryBegan; advance 5000ms; memoryReading kidsThatFit=9;
+      kid1 recycleRequested; turn: spawn kid2; memoryReading limit=100MB perKid=100MB;
+      reloadWithCanary 60000ms: canaryBegan; runFor 5000ms; memoryReading limit=900MB perKid=100MB;
       turn: spawn kid3`,
   ],
 })

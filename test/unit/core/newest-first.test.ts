@@ -217,23 +217,23 @@ testScripts({
   'newest-first mode: maxAge recycling waits until it ends, even if another deadline fires': [
     { ...pair, maxAge: 1_000 },
     `
-      ${overloaded}; advance 2000ms;
+      ${overloaded}; runFor 2000ms;
       connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
-      advance 5ms: order kid1 to accept 1; kid1 sends overload off;
+      runFor 5ms: order kid1 to accept 1; kid1 sends overload off;
       turn: newestFirstToggled, send fifo to kid1, send fifo to kid2, spawn kid3`,
   ],
   'newest-first mode: a queue that does not shrink gives a draining kid no more time': [
     { ...pair, leaveTimeout: 1_000 },
     `
       kid1 sends queued count=2; kid1 sends leaving reason="tired": leaving kid1 reason="tired";
-      advance 999ms: spawn kid3; kid1 sends queued count=2; kid1 sends queued count=3;
-      advance 1ms: kill kid1 reason="stop timeout"`,
+      runFor 999ms: spawn kid3; kid1 sends queued count=2; kid1 sends queued count=3;
+      runFor 1ms: kill kid1 reason="stop timeout"`,
   ],
   'newest-first mode: a kid that has closed its pipe gets no more time while its queue shrinks': [
     pair,
     `
-      kid1 sends queued count=2; kid1 hangsUp; turn: spawn kid3; advance 500ms;
-      kid1 sends queued count=1; advance 500ms: kill kid1 reason="closed its pipe"`,
+      kid1 sends queued count=2; kid1 hangsUp; turn: spawn kid3; runFor 500ms;
+      kid1 sends queued count=1; runFor 500ms: kill kid1 reason="closed its pipe"`,
   ],
   'newest-first mode: shedAfter still applies to the backlog': [
     { ...pair, shedAfter: 100, backlog: 1 },
@@ -241,7 +241,7 @@ testScripts({
       ${overloaded}; kid1 sends queues listener=0; kid2 sends queues listener=0;
       kid1 sends adopted count=1; kid1 sends queued count=1;
       connect 1 client + turn: unwatch listener0;
-      advance 100ms: overloadBegan, shedConnections count=1`,
+      runFor 100ms: overloadBegan, shedConnections count=1`,
   ],
   'newest-first mode: a queueing kid that runs out of descriptors keeps running': [
     pair,

@@ -15,7 +15,7 @@ const backoff = `
 /** The same as `failedStart`, for a client that is shed after 10 s. */
 const failedOnDemand = `
   kid1 dies: gone kid1; connect 1 client + turn: unwatch listener0, spawn kid2;
-  kid2 dies: gone kid2; turn: spawn kid3; advance 10000ms: shedConnections count=1`
+  kid2 dies: gone kid2; turn: spawn kid3; runFor 10000ms: shedConnections count=1`
 /** A unit has lost its only worker, and has forked kid 3, which has loaded. */
 const reforked = `
   ${unitIsUp}; kid2 exitsAsWorker crashed: gone kid2; kid1 forksWorker: spawn kid3; turn;
@@ -24,14 +24,14 @@ const failAndShed = `
   kidN dies: gone kidN; connect 1 client + turn: spawn kidN+1, shedConnections count=1;
   parentHasShed count=1: shed count=1`
 const nextClient =
-  'kid1 forksWorker: spawn kid4; advance 10000ms; connect 1 client + turn: unwatch listener0'
+  'kid1 forksWorker: spawn kid4; runFor 10000ms; connect 1 client + turn: unwatch listener0'
 
 testScripts({
   'outage: the parent wakes up after 10 s, and sheds at most 64 connections per turn': [
     server,
     `
       ${failedStart}; connect 70 clients + turn: unwatch listener0; nextTurnIn: 10000ms;
-      advance 10000ms: shedConnections count=64; parentHasShed count=64: shed count=64;
+      runFor 10000ms: shedConnections count=64; parentHasShed count=64: shed count=64;
       turn: shedConnections count=6; parentHasShed count=6: shed count=6; turn: watch listener0`,
   ],
   'outage: an abrupt overload sheds before the 10 s are over': [
@@ -43,7 +43,7 @@ testScripts({
   'outage: an abrupt overload does not shed the same connection again': [
     abrupt,
     `
-      ${failedStart}; advance 10000ms; ${forKids(3, 6, 'kidN dies: gone kidN; turn: spawn kidN+1')};
+      ${failedStart}; runFor 10000ms; ${forKids(3, 6, 'kidN dies: gone kidN; turn: spawn kidN+1')};
       kid7 dies: gone kid7, spawnBackoff 1000ms;
       connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1`,
   ],
@@ -51,7 +51,7 @@ testScripts({
     { ...server, shedAfter: 500 },
     `
       ${failedStart}; ${backoff}; connect 1 client + turn: unwatch listener0;
-      advance 500ms: overloadBegan, shedConnections count=1`,
+      runFor 500ms: overloadBegan, shedConnections count=1`,
   ],
   'outage: an abrupt overload still sheds during an upgrade': [
     abrupt,
@@ -63,7 +63,7 @@ testScripts({
     server,
     `
       kid1 hangsUp; turn: spawn kid2; kid1 dies: gone kid1;
-      connect 1 client + turn: unwatch listener0; advance 20000ms`,
+      connect 1 client + turn: unwatch listener0; runFor 20000ms`,
   ],
   'outage: lasts while the kid of an on-demand pool is starting, even without a client': [
     onDemand,
@@ -78,20 +78,20 @@ testScripts({
       ${forKids(3, 6, failAndShed)};
       kid7 dies: gone kid7, spawnBackoff 1000ms; turn: watch listener0;
       connect 1 client + turn: unwatch listener0, shedConnections count=1;
-      parentHasShed count=1: shed count=1; advance 1000ms: watch listener0;
+      parentHasShed count=1: shed count=1; runFor 1000ms: watch listener0;
       connect 1 client + turn: unwatch listener0, spawn kid8`,
   ],
   'outage: lasts while an empty pool waits for the minimum spawn interval': [
     { ...server, minSpawnIntervalMs: 20_000 },
     `
-      kid1 dies: gone kid1; turn; advance 20000ms: spawn kid2; kid2 dies: gone kid2; turn;
+      kid1 dies: gone kid1; turn; runFor 20000ms: spawn kid2; kid2 dies: gone kid2; turn;
       connect 1 client + turn: unwatch listener0, shedConnections count=1`,
   ],
   'outage: lasts while the client of an on-demand pool waits for the minimum spawn interval': [
     { ...onDemand, minSpawnIntervalMs: 20_000 },
     `
       kid1 dies: gone kid1; connect 1 client + turn: unwatch listener0;
-      advance 20000ms: overloadBegan, spawn kid2; kid2 dies: gone kid2;
+      runFor 20000ms: overloadBegan, spawn kid2; kid2 dies: gone kid2;
       turn: shedConnections count=1`,
   ],
   'outage: a cluster worker that crashes before it listens is a failed start': [

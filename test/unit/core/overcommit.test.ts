@@ -61,7 +61,7 @@ testScripts({
       connect 4 clients + turn: unwatch listener0, order kid2 to accept 2, order kid1 to accept 2;
       kid1 accepts 2; kid2 accepts 2; turn: watch listener0;
       connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
-      advance 6ms: order kid1 to accept 1 (its order is late); kid1 accepts 1;
+      runFor 6ms: order kid1 to accept 1 (its order is late); kid1 accepts 1;
       connect 1 client + turn: order kid1 to accept 1, spawn kid3; kid1 accepts 1;
       connect 1 client + turn: order kid1 to accept 1; kid1 accepts 1;
       connect 1 client + turn: order kid1 to accept 1; kid1 accepts 1`,
@@ -83,6 +83,6 @@ testScripts({
       kid1 accepts 2; kid2 accepts 2; turn: watch listener0;
       connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
       kid2 failsToAccept code=EMFILE: listenerBackoff code=EMFILE; kidStates: busy, busy;
-      advance 50ms; advance 51ms: order kid1 to accept 1`,
+      runFor 50ms; runFor 51ms: order kid1 to accept 1`,
   ],
 })

@@ -119,7 +119,7 @@ testScripts({
   "abrupt overload: a late kid's free slot saves one connection of all listeners together": [
     { startKids: 1, maxKids: 1, overload: 'abrupt', isBacklogLengthKnown: [true, true] },
     `
-      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; advance 100ms;
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; runFor 100ms;
       connect 1 client;
       connect 2 clients to listener1 + turn: unwatch listener1, overloadBegan,
         shedConnections count=2, shedConnections listener1 count=1`,
@@ -128,8 +128,8 @@ testScripts({
     { startKids: 1, maxKids: 1 },
     `
       kid1 acceptsNewClient; turn: watch listener0; connect 1 client + turn: unwatch listener0;
-      kid1 sends label seq=1 text="GET /slow"; advance 99ms; advance 1ms: overloadBegan;
-      advance 10000ms (once)`,
+      kid1 sends label seq=1 text="GET /slow"; runFor 99ms; runFor 1ms: overloadBegan;
+      runFor 10000ms (once)`,
   ],
   '`pressure` notice: is sent immediately, once per overload period': [
     { startKids: 2, maxKids: 2, slots: 2, sendsPressureNotices: true },
@@ -138,64 +138,64 @@ testScripts({
       kid1 accepts 2; kid2 accepts 2; turn: watch listener0;
       connect 1 client + turn: unwatch listener0, send slotPressure to kid1,
         send slotPressure to kid2;
-      advance 1000ms: overloadBegan (once); kid2 finishesConnection: done kid2 count=1;
-      turn: order kid2 to accept 1; kid2 accepts 1; turn: watch listener0; advance 1ms;
+      runFor 1000ms: overloadBegan (once); kid2 finishesConnection: done kid2 count=1;
+      turn: order kid2 to accept 1; kid2 accepts 1; turn: watch listener0; runFor 1ms;
       connect 1 client + turn: unwatch listener0, send slotPressure to kid1,
         send slotPressure to kid2 (and again when it comes back);
       kid1 finishesConnection: done kid1 count=1; turn: order kid1 to accept 1; kid1 accepts 1;
       turn: watch listener0; connect 1 client + turn: unwatch listener0 (but not within a moment);
-      advance 10ms: send slotPressure to kid1, send slotPressure to kid2`,
+      runFor 10ms: send slotPressure to kid1, send slotPressure to kid2`,
   ],
   '`pressure` notice: is not sent to kids that cannot park connections': [
     { startKids: 1, maxKids: 1 },
     `
       kid1 acceptsNewClient; turn: watch listener0; connect 1 client + turn: unwatch listener0;
-      advance 1000ms: overloadBegan`,
+      runFor 1000ms: overloadBegan`,
   ],
   'overload: one shorter than 100 ms is not reported': [
     { startKids: 1, maxKids: 1 },
     `
       kid1 acceptsNewClient; turn: watch listener0; connect 1 client + turn: unwatch listener0;
-      advance 99ms; kid1 finishesConnection: done kid1 count=1; turn: order kid1 to accept 1;
-      kid1 accepts 1; advance 5000ms: watch listener0`,
+      runFor 99ms; kid1 finishesConnection: done kid1 count=1; turn: order kid1 to accept 1;
+      kid1 accepts 1; runFor 5000ms: watch listener0`,
   ],
   'overload: ends after a second without unserved connections': [
     { startKids: 1, maxKids: 1 },
     `
       kid1 acceptsNewClient; turn: watch listener0; connect 1 client + turn: unwatch listener0;
-      advance 100ms: overloadBegan; kid1 finishesConnection: done kid1 count=1;
-      turn: order kid1 to accept 1; kid1 accepts 1; advance 999ms: watch listener0;
-      advance 1ms: overloadEnded lasted=100ms`,
+      runFor 100ms: overloadBegan; kid1 finishesConnection: done kid1 count=1;
+      turn: order kid1 to accept 1; kid1 accepts 1; runFor 999ms: watch listener0;
+      runFor 1ms: overloadEnded lasted=100ms`,
   ],
   'overload: does not end while all slots are taken, even if the backlog was shed': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
     `
       kid1 acceptsNewClient; connect 1 client + turn: overloadBegan, shedConnections count=1;
-      parentHasShed count=1: shed count=1; turn: watch listener0; advance 10000ms;
+      parentHasShed count=1: shed count=1; turn: watch listener0; runFor 10000ms;
       kid1 finishesConnection: done kid1 count=1;
       turn: overloadEnded lasted=0ms (but once one is free)`,
   ],
   'overload: is reported when all five kids hold a connection and another one waits': [
     { startKids: 5, maxKids: 5 },
     `
-      connect 1 client + turn: unwatch listener0, order kid5 to accept 1; advance 1ms;
-      kid5 accepts 1; advance 1ms: watch listener0;
-      connect 1 client + turn: unwatch listener0, order kid4 to accept 1; advance 1ms;
-      kid4 accepts 1; advance 1ms: watch listener0;
-      connect 1 client + turn: unwatch listener0, order kid3 to accept 1; advance 1ms;
-      kid3 accepts 1; advance 1ms: watch listener0;
-      connect 1 client + turn: unwatch listener0, order kid2 to accept 1; advance 1ms;
-      kid2 accepts 1; advance 1ms: watch listener0;
-      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; advance 1ms;
-      kid1 accepts 1; advance 1ms: watch listener0; connect 1 client + turn: unwatch listener0;
-      advance 100ms: overloadBegan`,
+      connect 1 client + turn: unwatch listener0, order kid5 to accept 1; runFor 1ms;
+      kid5 accepts 1; runFor 1ms: watch listener0;
+      connect 1 client + turn: unwatch listener0, order kid4 to accept 1; runFor 1ms;
+      kid4 accepts 1; runFor 1ms: watch listener0;
+      connect 1 client + turn: unwatch listener0, order kid3 to accept 1; runFor 1ms;
+      kid3 accepts 1; runFor 1ms: watch listener0;
+      connect 1 client + turn: unwatch listener0, order kid2 to accept 1; runFor 1ms;
+      kid2 accepts 1; runFor 1ms: watch listener0;
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; runFor 1ms;
+      kid1 accepts 1; runFor 1ms: watch listener0; connect 1 client + turn: unwatch listener0;
+      runFor 100ms: overloadBegan`,
   ],
   'abrupt overload: backs off if the backlog looks non-empty but nothing can be shed': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
     `
       kid1 acceptsNewClient; turn: watch listener0;
       connect 5 clients + turn: unwatch listener0, overloadBegan, shedConnections count=5;
-      parentHasShed count=0; turn; advance 1ms: shedConnections count=5;
+      parentHasShed count=0; turn; runFor 1ms: shedConnections count=5;
       turn: shedConnections count=5 (it tries a millisecond later)`,
   ],
   'abrupt overload: sheds a bounded batch per turn, and schedules another turn': [
@@ -218,7 +218,7 @@ testScripts({
   'abrupt overload: spares as many waiting connections as late kids have free slots': [
     { startKids: 1, maxKids: 1, slots: 4, overload: 'abrupt' },
     `
-      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; advance 5ms;
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; runFor 5ms;
       connect 3 clients + turn (four wait and four slots are there);
       connect 2 clients + turn: overloadBegan, shedConnections count=2`,
   ],
@@ -227,8 +227,8 @@ testScripts({
     `
       kid1 acceptsNewClient; turn: watch listener0;
       connect 5 clients + turn: unwatch listener0, overloadBegan, shedConnections count=5;
-      parentHasShed count=2 code=EMFILE: shed count=2, listenerBackoff code=EMFILE; advance 99ms;
-      advance 1ms: shedConnections count=3`,
+      parentHasShed count=2 code=EMFILE: shed count=2, listenerBackoff code=EMFILE; runFor 99ms;
+      runFor 1ms: shedConnections count=3`,
   ],
 })
 

@@ -129,7 +129,7 @@ testScripts({
     { startKids: 1, maxKids: 1 },
     `
       kid1 acceptsAndParksNewClient seq=1;
-      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; advance 5ms;
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; runFor 5ms;
       kid1 sends resume seq=1 count=1; kidStates: late; kid1 accepts 0; kidStates: busy;
       counters: empty=1, late=1; kid1 sends done seq=1 count=1: done kid1 count=1;
       turn: order kid1 to accept 1`,
@@ -153,20 +153,20 @@ testScripts({
   'connectionTimeout: restarts each time that a parked connection is resumed': [
     { startKids: 1, maxKids: 1, connectionTimeout: 2000 },
     `
-      kid1 acceptsAndParksNewClient seq=1; advance 60000ms (what is parked may take its time);
-      kid1 sends resume seq=1 count=1; advance 1999ms; kid1 sends park seq=1 count=1;
-      kid1 sends resume seq=1 count=1; advance 1999ms;
-      advance 1ms: kill kid1 reason="connection timeout", spawn kid2`,
+      kid1 acceptsAndParksNewClient seq=1; runFor 60000ms (what is parked may take its time);
+      kid1 sends resume seq=1 count=1; runFor 1999ms; kid1 sends park seq=1 count=1;
+      kid1 sends resume seq=1 count=1; runFor 1999ms;
+      runFor 1ms: kill kid1 reason="connection timeout", spawn kid2`,
   ],
   "connectionTimeout: of one order's connections, the oldest is assumed to end first": [
     { startKids: 1, maxKids: 1, slots: 2, connectionTimeout: 2000 },
     `
       connect 2 clients + turn: unwatch listener0, order kid1 to accept 2; kid1 accepts 2;
       kid1 sends park seq=1 count=2; kid1 sends resume seq=1 count=1;
-      advance 1000ms: watch listener0; kid1 sends resume seq=1 count=1;
+      runFor 1000ms: watch listener0; kid1 sends resume seq=1 count=1;
       kid1 sends park seq=1 count=1 (the younger one is left);
-      advance 2999ms (so no limit comes too early);
-      advance 1ms: kill kid1 reason="connection timeout", spawn kid2`,
+      runFor 2999ms (so no limit comes too early);
+      runFor 1ms: kill kid1 reason="connection timeout", spawn kid2`,
   ],
   'status `done`: one line can end several resumed connections of the same order': [
     { startKids: 1, maxKids: 1, slots: 3 },

@@ -153,15 +153,15 @@ testScripts({
   'maxAge: the successor comes up first, then the old kid drains': [
     { startKids: 1, maxKids: 1, minKids: 1, maxAge: 60000 },
     `
-      advance 59000ms; advance 1001ms: spawn kid2; kidStates: idle, pending (it serves on);
+      runFor 59000ms; runFor 1001ms: spawn kid2; kidStates: idle, pending (it serves on);
       kid2 sends idle slots=1: up kid2, leaving kid1 reason="maxAge", send leave to kid1`,
   ],
   'maxAge: a kid that is not needed drains without a successor': [
     { startKids: 3, minKids: 0, minSpare: 1, maxSpare: 3, maxKids: 8, maxAge: 60000 },
     `
-      advance 60001ms: spawn kid4 (but for the first of them);
+      runFor 60001ms: spawn kid4 (but for the first of them);
       kid4 sends idle slots=1: up kid4, leaving kid1 reason="maxAge", send leave to kid1;
-      advance 3000ms: leaving kid2 reason="maxAge", send leave to kid2,
+      runFor 3000ms: leaving kid2 reason="maxAge", send leave to kid2,
         leaving kid3 reason="maxAge", send leave to kid3`,
   ],
   'maxRss: the kid keeps serving until its successor is up': [

@@ -85,7 +85,7 @@ testScripts({
     { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 0 },
     `
       reload; turn: leaving kid1 reason="reload", send leave to kid1; kidStates: leaving;
-      connect 3 clients + turn: unwatch listener0; advance 5000ms (that is no overload);
+      connect 3 clients + turn: unwatch listener0; runFor 5000ms (that is no overload);
       kidStates: leaving (however long it takes); kid1 dies: gone kid1; turn: spawn kid2;
       kidStates: pending; kid2 sends idle slots=1: up kid2, reloaded;
       turn: order kid2 to accept 1 (who has waited is served)`,
@@ -130,8 +130,8 @@ testScripts({
     { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 0, sendsPressureNotices: true },
     `
       kid1 acceptsNewClient; kid1 sends park seq=1 count=1; reload;
-      turn: watch listener0, leaving kid1 reason="reload", send leave to kid1; advance 990ms;
-      advance 20ms: send closeParked to kid1 reason="stop"`,
+      turn: watch listener0, leaving kid1 reason="reload", send leave to kid1; runFor 990ms;
+      runFor 20ms: send closeParked to kid1 reason="stop"`,
   ],
 })
 

@@ -114,9 +114,9 @@ t.test(
 )
 
 const twoCrashes = `
-  kid2 dies: gone kid2, restartDelayed kid2 5000ms; advance 4000ms;
-  kid1 dies: gone kid1, restartDelayed kid1 5000ms; advance 999ms; advance 1ms: spawn kid4;
-  kid4 sends idle slots=1: up kid4; advance 3999ms; advance 1ms: spawn kid5`
+  kid2 dies: gone kid2, restartDelayed kid2 5000ms; runFor 4000ms;
+  kid1 dies: gone kid1, restartDelayed kid1 5000ms; runFor 999ms; runFor 1ms: spawn kid4;
+  kid4 sends idle slots=1: up kid4; runFor 3999ms; runFor 1ms: spawn kid5`
 
 testScripts({
   'restartDelay: each kid of a fixed pool waits for its own delay': [delayed, twoCrashes],
@@ -129,7 +129,7 @@ testScripts({
     `
       kid1 dies exitCode=0: gone kid1, restartDelayed kid1 5000ms;
       kid2 killRequested: kill kid2 reason="asked"; kid2 dies: gone kid2; turn: spawn kid4; turn;
-      advance 5000ms: spawn kid5`,
+      runFor 5000ms: spawn kid5`,
   ],
   'restartDelay: a kid that waits makes no room for an overlap with reloadStep 0': [
     { ...delayed, reloadStep: 0 },

@@ -12,38 +12,38 @@ testScripts({
   'shrinking pool: a kid retires as soon as it has been idle for idleTimeout': [
     { ...onDemand, idleTimeout: 5_000 },
     `
-      advance 1000ms; nextTurnIn: 4000ms;
-      advance 4000ms: leaving kid1 reason="retire", send leave to kid1`,
+      runFor 1000ms; nextTurnIn: 4000ms;
+      runFor 4000ms: leaving kid1 reason="retire", send leave to kid1`,
   ],
   'shrinking pool: an empty kid with sessions stays': [
     onDemand,
     `
-      kid1 sends sessions on; advance 3000ms; kid1 sends sessions off;
-      advance 1000ms: leaving kid1 reason="retire", send leave to kid1`,
+      kid1 sends sessions on; runFor 3000ms; kid1 sends sessions off;
+      runFor 1000ms: leaving kid1 reason="retire", send leave to kid1`,
   ],
   'shrinking pool: retires no kid in newest-first mode': [
     onDemand,
-    'kid1 sends overload on; turn: newestFirstToggled, send lifo to kid1; advance 3000ms',
+    'kid1 sends overload on; turn: newestFirstToggled, send lifo to kid1; runFor 3000ms',
   ],
   'resize: a blocked kid is not the one to retire': [
     threeKids,
     `
       kid2 inspectionBegins; resize by=-1: resized maxKids=2;
-      advance 1000ms: leaving kid3 reason="retire", send leave to kid3`,
+      runFor 1000ms: leaving kid3 reason="retire", send leave to kid3`,
   ],
   'resize: a kid with a client retires before one with sessions': [
     threeKids,
     `
       kid3 acceptsNewClient; turn: watch listener0; kid2 sends sessions on;
       resize by=-1: resized maxKids=2;
-      advance 1000ms: leaving kid3 reason="retire", send leave to kid3`,
+      runFor 1000ms: leaving kid3 reason="retire", send leave to kid3`,
   ],
   'resize: the kid with the fewest clients retires': [
     threeKids,
     `
       kid3 acceptsNewClient; turn: watch listener0; kid2 acceptsNewClient; turn: watch listener0;
       kid3 finishesConnection: done kid3 count=1; resize by=-1: resized maxKids=2;
-      advance 1000ms: leaving kid3 reason="retire", send leave to kid3`,
+      runFor 1000ms: leaving kid3 reason="retire", send leave to kid3`,
   ],
   'resize: of two empty kids, the one that has been idle longer retires': [
     { ...threeKids, slots: 1 },
@@ -51,48 +51,48 @@ testScripts({
       kid3 acceptsNewClient; turn: watch listener0; kid2 acceptsNewClient; turn: watch listener0;
       kid3 finishesConnection: done kid3 count=1; kid2 finishesConnection: done kid2 count=1;
       resize by=-1: resized maxKids=2;
-      advance 1000ms: leaving kid3 reason="retire", send leave to kid3`,
+      runFor 1000ms: leaving kid3 reason="retire", send leave to kid3`,
   ],
   'maxSpare: only as many kids retire as were spare at the peak of the previous 10 s': [
     { startKids: 4, minKids: 0, minSpare: 1, maxSpare: 2 },
     `
-      advance 15000ms; kid4 acceptsNewClient; turn: watch listener0;
+      runFor 15000ms; kid4 acceptsNewClient; turn: watch listener0;
       kid4 finishesConnection: done kid4 count=1;
-      advance 14000ms: leaving kid2 reason="retire", send leave to kid2; kid2 dies: gone kid2;
-      advance 1000ms: leaving kid3 reason="retire", send leave to kid3`,
+      runFor 14000ms: leaving kid2 reason="retire", send leave to kid2; kid2 dies: gone kid2;
+      runFor 1000ms: leaving kid3 reason="retire", send leave to kid3`,
   ],
   'maxSpare: only as many kids retire as were spare at the peak of the current 10 s': [
     { startKids: 5, minKids: 0, minSpare: 1, maxSpare: 2 },
     `
-      advance 20000ms: leaving kid2 reason="retire", send leave to kid2; kid5 acceptsNewClient;
+      runFor 20000ms: leaving kid2 reason="retire", send leave to kid2; kid5 acceptsNewClient;
       turn: watch listener0; kid5 finishesConnection: done kid5 count=1;
-      advance 5000ms: leaving kid3 reason="retire", send leave to kid3`,
+      runFor 5000ms: leaving kid3 reason="retire", send leave to kid3`,
   ],
   'shrinking pool: a kid with a client and free slots retires only after the client has left': [
     onDemand,
     `
-      kid1 acceptsNewClient; turn: watch listener0; advance 5000ms;
+      kid1 acceptsNewClient; turn: watch listener0; runFor 5000ms;
       kid1 finishesConnection: done kid1 count=1;
-      advance 1000ms: leaving kid1 reason="retire", send leave to kid1`,
+      runFor 1000ms: leaving kid1 reason="retire", send leave to kid1`,
   ],
   'shrinking pool: a kid with parked connections stays until it agrees to retire': [
     onDemand,
     `
       kid1 acceptsNewClient; turn: watch listener0; kid1 sends park seq=1 count=1;
-      advance 2000ms: send retireIfIdle to kid1, send retireIfIdle to kid1; kidStates: idle;
+      runFor 2000ms: send retireIfIdle to kid1, send retireIfIdle to kid1; kidStates: idle;
       kid1 sends leaving reason="retire": leaving kid1 reason="retire", send leave to kid1`,
   ],
   'shrinking pool: the empty kid of an app stays until it agrees to retire': [
     { ...onDemand, mayHavePendingWork: true },
     `
-      advance 2000ms: send retireIfIdle to kid1, send retireIfIdle to kid1; kidStates: idle;
+      runFor 2000ms: send retireIfIdle to kid1, send retireIfIdle to kid1; kidStates: idle;
       kid1 sends leaving reason="retire": leaving kid1 reason="retire", send leave to kid1`,
   ],
   'resize: the kid of an app is not asked': [
     { ...threeKids, mayHavePendingWork: true },
     `
       resize by=-1: resized maxKids=2;
-      advance 1000ms: leaving kid2 reason="retire", send leave to kid2`,
+      runFor 1000ms: leaving kid2 reason="retire", send leave to kid2`,
   ],
 })
 

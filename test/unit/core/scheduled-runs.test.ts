@@ -22,8 +22,8 @@ testScripts({
   'schedule: a kid is spawned only for a run, however the last one ended': [
     job,
     `
-      ${running}; kid1 dies: gone kid1; turn; advance 60000ms; scheduledRun: spawn kid2;
-      kid2 dies: gone kid2; turn; advance 60000ms; scheduledRun: spawn kid3`,
+      ${running}; kid1 dies: gone kid1; turn; runFor 60000ms; scheduledRun: spawn kid2;
+      kid2 dies: gone kid2; turn; runFor 60000ms; scheduledRun: spawn kid3`,
   ],
   'schedule: no run begins while the kid of the last one exists': [
     job,
@@ -34,20 +34,20 @@ testScripts({
   'schedule: a reload neither ends a run nor begins one': [
     job,
     `
-      ${running}; reload: reloaded; turn; advance 60000ms; scheduledRun; kidStates: idle;
-      kid1 dies: gone kid1; turn; reload: reloaded; turn; advance 60000ms`,
+      ${running}; reload: reloaded; turn; runFor 60000ms; scheduledRun; kidStates: idle;
+      kid1 dies: gone kid1; turn; reload: reloaded; turn; runFor 60000ms`,
   ],
   'schedule: a run that exceeds maxRss ends, and is not repeated': [
     job,
     `
       ${running}; kid1 recycleRequested; turn: leaving kid1 reason="asked", send leave to kid1;
-      kid1 dies: gone kid1; turn; advance 60000ms`,
+      kid1 dies: gone kid1; turn; runFor 60000ms`,
   ],
   'schedule: a run that an operator kills is not repeated': [
     job,
     `
       ${running}; kid1 killRequested: kill kid1 reason="asked"; turn; kid1 dies: gone kid1; turn;
-      advance 60000ms`,
+      runFor 60000ms`,
   ],
   'schedule: a server without one begins no run': [
     { startKids: 0 },

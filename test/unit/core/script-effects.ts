@@ -52,7 +52,7 @@ const fieldFormats = {
   retryInMs: 'retryIn=%ms',
   failureCount: 'failureCount=%',
   code: 'code=%',
-  kids: 'kids=%',
+  kids: 'poolSize=%',
   lasted: 'lasted=%ms',
   maxKids: 'maxKids=%',
 }

@@ -4,7 +4,7 @@ import { strict as assert } from 'node:assert'
 import type { Effect, Event } from '../../../src/core/events.js'
 import type { Scenario } from './scenario.js'
 
-/** An event as a script writes it: `kid2 failsToAccept code=EMFILE`, or `advance 100ms`. */
+/** An event as a script writes it: `kid2 failsToAccept code=EMFILE`, or `runFor 100ms`. */
 class Phrase {
   readonly verb: string
   /** The words after the verb. */
@@ -46,6 +46,10 @@ class Phrase {
     return Number(this.string(name))
   }
 
+  bytes(name: string): number {
+    return Number(this.#read(new RegExp(` ${name}=(\\d+)MB`))) * 1e6
+  }
+
   #read(pattern: RegExp): string {
     return pattern.exec(this.#text)?.[1] ?? assert.fail(`"${this.#text}" lacks ${pattern}`)
   }
@@ -78,10 +82,10 @@ const eventByVerb: Readonly<Record<string, (phrase: Phrase, scenario: Scenario) 
   memoryReading: (phrase) => ({
     type: 'memory',
     memory: {
-      limit: phrase.number('kidsThatFit') * 1e8,
-      used: 1e8,
-      kidsTotalBytes: 1e8,
-      kidAverageBytes: 1e8,
+      limit: phrase.bytes('limit'),
+      used: phrase.bytes('perKid'),
+      kidsTotalBytes: phrase.bytes('perKid'),
+      kidAverageBytes: phrase.bytes('perKid'),
       isFull: phrase.has('isFull'),
     },
   }),
@@ -165,8 +169,8 @@ const actionByVerb: Readonly<Record<string, (phrase: Phrase, scenario: Scenario)
   kidsSupport: () => [],
 
   turn: (_, scenario) => scenario.turn(),
-  advance: ({ durationMs }, scenario) => scenario.advance(durationMs),
-  advanceWithTicks: (phrase, scenario) =>
+  runFor: ({ durationMs }, scenario) => scenario.advance(durationMs),
+  runWithTicksFor: (phrase, scenario) =>
     scenario.advanceSeconds(phrase.durationMs / 1_000, phrase.number('blockedKid')),
   connect: ({ connectionCount, listener }, scenario) => scenario.arrive(connectionCount, listener),
   gracefulStop: (_, scenario) => scenario.stop(),

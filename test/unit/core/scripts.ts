@@ -26,7 +26,7 @@ export const forking = {
 /** The first steps with such an app: kid 1 is up as its primary, with kid 2 as its worker. */
 export const unitIsUp = `
   startWithoutKids; turn: watch listener0, spawn kid1; kid1 forksWorker: spawn kid2;
-  kid1 sends idle slots=1 supports=pings; kid2 listensAndSendsIdle; advance 100ms: up kid2, up kid1`
+  kid1 sends idle slots=1 supports=pings; kid2 listensAndSendsIdle; runFor 100ms: up kid2, up kid1`
 
 /** Repeats steps for the kids from `first` to `last`, which they name as `kidN` and `kidN+1`. */
 export function forKids(first: number, last: number, steps: string): string {

@@ -81,7 +81,7 @@ t.test(
 testScripts({
   'self-accepting server: counts as up after running for a second': [
     serverSettings(1),
-    'startWithoutKids; turn: spawn kid1; advance 999ms; advance 1ms: up kid1; kidStates: idle',
+    'startWithoutKids; turn: spawn kid1; runFor 999ms; runFor 1ms: up kid1; kidStates: idle',
   ],
   'self-accepting server: one that dies immediately counts as a failed start': [
     serverSettings(1),

@@ -196,24 +196,24 @@ testScripts({
   'shedAfter: holds while the replacement of a crashed kid starts': [
     oneKid,
     `
-      ${crashes}; connect 2 clients + turn: unwatch listener0, spawn kid2; advance 999ms;
-      advance 1ms: shedConnections count=2`,
+      ${crashes}; connect 2 clients + turn: unwatch listener0, spawn kid2; runFor 999ms;
+      runFor 1ms: shedConnections count=2`,
   ],
   'shedAfter: does not hold at the first start': [
     oneKid,
     `
       startWithoutKids; turn: watch listener0, spawn kid1;
-      connect 2 clients + turn: unwatch listener0; advance 5000ms`,
+      connect 2 clients + turn: unwatch listener0; runFor 5000ms`,
   ],
   'shedAfter: does not hold with reloadStep 0': [
     { ...oneKid, reloadStep: 0 },
-    `${crashes}; connect 2 clients + turn: unwatch listener0, spawn kid2; advance 5000ms`,
+    `${crashes}; connect 2 clients + turn: unwatch listener0, spawn kid2; runFor 5000ms`,
   ],
   'shedAfter: holds in a growing pool only once a start has failed': [
     { ...oneKid, maxKids: 2 },
     `
       kid1 acceptsNewClient; turn: watch listener0;
-      connect 1 client + turn: unwatch listener0, spawn kid2; advance 5000ms; kid2 dies: gone kid2;
+      connect 1 client + turn: unwatch listener0, spawn kid2; runFor 5000ms; kid2 dies: gone kid2;
       turn: spawn kid3, shedConnections count=1`,
   ],
 })

@@ -13,12 +13,12 @@ testScripts({
   'minimum spawn interval: the next kid starts as soon as it is over': [
     { ...twoKids, minSpawnIntervalMs: 300 },
     `
-      startWithoutKids; turn: watch listener0, spawn kid1; turn; nextTurnIn: 300ms; advance 299ms;
-      advance 1ms: spawn kid2`,
+      startWithoutKids; turn: watch listener0, spawn kid1; turn; nextTurnIn: 300ms; runFor 299ms;
+      runFor 1ms: spawn kid2`,
   ],
   'spawn: the pool is sized again when the current second ends': [
     oneKid,
-    'advance 400ms; kid1 dies: gone kid1; turn: spawn kid2; nextTurnIn: 600ms',
+    'runFor 400ms; kid1 dies: gone kid1; turn: spawn kid2; nextTurnIn: 600ms',
   ],
   'spawn: a kid that waits for the first one of its generation is retried each second': [
     { ...twoKids, startsFirstKidAlone: true },
@@ -50,7 +50,7 @@ testScripts({
   ],
   'idleTimeout: a pool at its minimum keeps its idle kids': [
     { ...twoKids, idleTimeout: 1_000 },
-    'advance 5000ms',
+    'runFor 5000ms',
   ],
   'on-demand pool: does not wake the parent while it is empty': [
     { startKids: 0 },
@@ -60,7 +60,7 @@ testScripts({
     twoKids,
     `
       kid1 dies: gone kid1; resize by=-1: resized maxKids=1; turn; nextTurnIn: 1000ms;
-      advance 1000ms; turn: spawn kid3`,
+      runFor 1000ms; turn: spawn kid3`,
   ],
   'restartDelay: the parent wakes up for the restart': [
     { ...oneKid, restartDelay: 300 },
@@ -69,7 +69,7 @@ testScripts({
   'on-demand pool: replaces no kid to get index 0 back': [
     { ...twoKids, minKids: 0 },
     `
-      kid1 dies: gone kid1; resize by=-1: resized maxKids=1; advance 1000ms; turn;
+      kid1 dies: gone kid1; resize by=-1: resized maxKids=1; runFor 1000ms; turn;
       nextTurnIn: never`,
   ],
   'canary: a kid that does not fit hides no overload': [
@@ -102,7 +102,9 @@ testScripts({
   ],
   'memory: a reload whose next kid does not fit reports that, although it is throttled': [
     { ...elastic, reloadStep: 1 },
-    'memoryReading kidsThatFit=2; reload; turn: spawn kid3; turn: memoryShort kids=1',
+    `
+      memoryReading limit=200MB perKid=100MB; reload; turn: spawn kid3;
+      turn: memoryShort poolSize=1`,
   ],
   'frozen pool: is overloaded below maxKids': [
     { startKids: 1, ...abrupt },
@@ -113,24 +115,24 @@ testScripts({
   'frozen pool after a failed start: the parent wakes up for the next attempt': [
     twoKids,
     `
-      freezePool thawsOnStart; kid2 dies: gone kid2; advance 300ms; nextTurnIn: 700ms;
-      advance 700ms: spawn kid3`,
+      freezePool thawsOnStart; kid2 dies: gone kid2; runFor 300ms; nextTurnIn: 700ms;
+      runFor 700ms: spawn kid3`,
   ],
   'frozen pool after a failed start: makes no attempt of its own beside a canary': [
     twoKids,
     `
       freezePool thawsOnStart; reloadWithCanary 60000ms: canaryBegan; turn: spawn kid3;
-      kid3 sends idle slots=1: up kid3, canaryUp kid3; kid2 dies: gone kid2; advance 3000ms`,
+      kid3 sends idle slots=1: up kid3, canaryUp kid3; kid2 dies: gone kid2; runFor 3000ms`,
   ],
   'frozen pool after a failed start: tries a successor even if it has enough spares': [
     elastic,
-    'freezePool thawsOnStart; kid2 recycleRequested; advance 1000ms: spawn kid3',
+    'freezePool thawsOnStart; kid2 recycleRequested; runFor 1000ms: spawn kid3',
   ],
   'frozen pool after a failed start: tries no successor beyond maxKids': [
     { ...elastic, ...twoKids },
     `
       freezePool thawsOnStart; kid2 recycleRequested; resize by=-1: resized maxKids=1;
-      advance 3000ms`,
+      runFor 3000ms`,
   ],
   'cluster unit: is overloaded below maxKids, because the app decides its size': [
     { ...forking, ...abrupt },
@@ -140,7 +142,7 @@ testScripts({
   ],
   'cluster unit: does not retire after idleTimeout': [
     { ...forking, minKids: 0, idleTimeout: 1_000 },
-    `${unitIsUp}; advance 5000ms; nextTurnIn: never`,
+    `${unitIsUp}; runFor 5000ms; nextTurnIn: never`,
   ],
   'reloadStep 0: a full pool is overloaded during a reload, as long as a kid serves': [
     { ...twoKids, ...abrupt, reloadStep: 0 },
@@ -152,8 +154,8 @@ testScripts({
   'reloadStep 0: the next old kid drains only when the previous successor is up': [
     { ...twoKids, reloadStep: 0 },
     `
-      reload; turn: leaving kid1 reason="reload", send leave to kid1; advance 2000ms;
-      kid1 dies: gone kid1; turn: spawn kid3; advance 2000ms; kid3 sends idle slots=1: up kid3;
+      reload; turn: leaving kid1 reason="reload", send leave to kid1; runFor 2000ms;
+      kid1 dies: gone kid1; turn: spawn kid3; runFor 2000ms; kid3 sends idle slots=1: up kid3;
       turn: leaving kid2 reason="reload", send leave to kid2`,
   ],
   'poolFull event: is reported again once the pool was below half of maxKids': [
@@ -161,12 +163,12 @@ testScripts({
     `
       kid2 acceptsNewClient; turn: watch listener0; kid1 acceptsNewClient; turn: watch listener0;
       connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1;
-      parentHasShed count=1: shed count=1; turn: watch listener0, poolFull kids=2;
+      parentHasShed count=1: shed count=1; turn: watch listener0, poolFull poolSize=2;
       resize by=1: resized maxKids=3; resize by=1: resized maxKids=4; turn (at half);
       resize by=-1: resized maxKids=3; resize by=-1: resized maxKids=2; turn;
       resize by=1: resized maxKids=3; resize by=1: resized maxKids=4;
       resize by=1: resized maxKids=5; turn (below half); resize by=-1: resized maxKids=4;
-      resize by=-1: resized maxKids=3; resize by=-1: resized maxKids=2; turn: poolFull kids=2`,
+      resize by=-1: resized maxKids=3; resize by=-1: resized maxKids=2; turn: poolFull poolSize=2`,
   ],
   'resize: a reload ends at once if the smaller pool needs no further kid': [
     { ...twoKids, reloadStep: 1 },
@@ -187,7 +189,7 @@ testScripts({
     `
       reloadWithCanary 60000ms: canaryBegan; turn: spawn kid3;
       kid3 sends idle slots=1: up kid3, canaryUp kid3;
-      advance 1000ms: leaving kid1 reason="retire", send leave to kid1; advance 5000ms;
+      runFor 1000ms: leaving kid1 reason="retire", send leave to kid1; runFor 5000ms;
       kid2 dies: gone kid2; turn: spawn kid4`,
   ],
 })

@@ -241,7 +241,7 @@ testScripts({
       kid1 accepts 1; kid2 accepts 1; turn: watch listener0;
       connect 2 clients + turn: unwatch listener0, standingOrder kid1 to accept 1,
         standingOrder kid2 to accept 1;
-      advance 60000ms: overloadBegan; kid2 finishesConnection: done kid2 count=1; kid2 accepts 1;
+      runFor 60000ms: overloadBegan; kid2 finishesConnection: done kid2 count=1; kid2 accepts 1;
       kid2 finishesConnection: done kid2 count=1; turn: order kid2 to accept 1; kid2 accepts 1;
       turn: watch listener0 (the backlog is empty, so it is watched); kidStates: booked, busy`,
   ],
@@ -252,9 +252,9 @@ testScripts({
       kid1 sends idle slots=1 supports=standingOrders: up kid1; turn; kid1 acceptsNewClient;
       turn: watch listener0;
       connect 1 client + turn: unwatch listener0, standingOrder kid1 to accept 1;
-      advance 5000ms: overloadBegan; kid1 finishesConnection: done kid1 count=1;
-      kidStates: booked (it gets no other order meanwhile); advance 999ms;
-      advance 1ms: kill kid1 reason="accept timeout", spawn kid2`,
+      runFor 5000ms: overloadBegan; kid1 finishesConnection: done kid1 count=1;
+      kidStates: booked (it gets no other order meanwhile); runFor 999ms;
+      runFor 1ms: kill kid1 reason="accept timeout", spawn kid2`,
   ],
   'standing orders: acceptTimeout stops when a resumed connection takes the slot again': [
     { startKids: 1, maxKids: 1 },
@@ -263,8 +263,8 @@ testScripts({
       kid1 sends idle slots=1 supports=standingOrders: up kid1; turn; kid1 acceptsNewClient;
       turn: watch listener0;
       connect 1 client + turn: unwatch listener0, standingOrder kid1 to accept 1;
-      kid1 sends park seq=1 count=1; advance 500ms: overloadBegan; kid1 sends resume seq=1 count=1;
-      advance 5000ms; kid1 finishesConnection: done kid1 count=1; advance 999ms; kid1 accepts 1;
+      kid1 sends park seq=1 count=1; runFor 500ms: overloadBegan; kid1 sends resume seq=1 count=1;
+      runFor 5000ms; kid1 finishesConnection: done kid1 count=1; runFor 999ms; kid1 accepts 1;
       kidStates: busy`,
   ],
   'standing orders: a kid that declines one while busy gets no more until it accepts again': [
@@ -314,8 +314,8 @@ testScripts({
       connect 8 clients + turn: unwatch listener0, standingOrder kid2 to accept 2,
         standingOrder kid1 to accept 2;
       kid1 accepts 0; turn: order kid1 to accept 1 (but not after it has found nothing);
-      advance 999ms: overloadBegan;
-      advance 1ms: kill kid1 reason="accept timeout", kill kid2 reason="accept timeout", spawn kid3
+      runFor 999ms: overloadBegan;
+      runFor 1ms: kill kid1 reason="accept timeout", kill kid2 reason="accept timeout", spawn kid3
         (it must answer)`,
   ],
   'standing orders: a slow kid gets one connection at a time': [
@@ -323,7 +323,7 @@ testScripts({
     `
       startWithoutKids; turn: watch listener0, spawn kid1;
       kid1 sends idle slots=1 supports=standingOrders: up kid1; turn; kid1 acceptsNewClient;
-      turn: watch listener0; advance 5ms; kid1 finishesConnection: done kid1 count=1;
+      turn: watch listener0; runFor 5ms; kid1 finishesConnection: done kid1 count=1;
       kid1 acceptsNewClient; connect 7 clients + turn: standingOrder kid1 to accept 1`,
   ],
   'standing orders: when a kid dies, at most as many connections as its slots count as unanswered':
@@ -382,7 +382,7 @@ testScripts({
       turn: watch listener0;
       connect 1 client + turn: unwatch listener0, standingOrder kid1 to accept 1;
       kid1 sends leaving reason="tired": leaving kid1 reason="tired"; kid1 accepts 0;
-      kid1 finishesConnection: done kid1 count=1; advance 2000ms: spawn kid2; kid1 dies: gone kid1`,
+      kid1 finishesConnection: done kid1 count=1; runFor 2000ms: spawn kid2; kid1 dies: gone kid1`,
   ],
   'standing orders: count as unanswered when their kid dies': [
     { startKids: 1, maxKids: 1 },

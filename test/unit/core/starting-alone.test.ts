@@ -52,7 +52,7 @@ testScripts({
   'startsFirstKidAlone: at startup, the other kids wait for the first': [
     { startKids: 4, maxKids: 4, minKids: 4, startsFirstKidAlone: true },
     `
-      startWithoutKids; turn: watch listener0, spawn kid1; kidStates: pending; advance 5000ms;
+      startWithoutKids; turn: watch listener0, spawn kid1; kidStates: pending; runFor 5000ms;
       kidStates: pending (however long it takes); kid1 sends idle slots=1: up kid1;
       turn: spawn kid2; turn: spawn kid3; turn: spawn kid4;
       kidStates: idle, pending, pending, pending (and then start together)`,

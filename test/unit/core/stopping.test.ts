@@ -116,16 +116,16 @@ testScripts({
     { startKids: 1, maxKids: 1 },
     `
       connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
-      kid1 failsToAccept code=ENFILE: listenerBackoff code=ENFILE; gracefulStop; advance 100ms;
-      advance 1ms: order kid1 to accept 1; kid1 accepts 1;
+      kid1 failsToAccept code=ENFILE: listenerBackoff code=ENFILE; gracefulStop; runFor 100ms;
+      runFor 1ms: order kid1 to accept 1; kid1 accepts 1;
       turn: send leave to kid1, close listener0`,
   ],
   'graceful stop: after stopTimeout, kids are killed and their connections count as lost': [
     { startKids: 1, maxKids: 1, stopTimeout: 30000 },
     `
-      kid1 acceptsNewClient; connect 4 clients + turn; gracefulStop; advance 24999ms;
-      advance 1ms: send leave to kid1, backlogReset count=4, close listener0; advance 4999ms;
-      advance 1ms: kill kid1 reason="stop timeout";
+      kid1 acceptsNewClient; connect 4 clients + turn; gracefulStop; runFor 24999ms;
+      runFor 1ms: send leave to kid1, backlogReset count=4, close listener0; runFor 4999ms;
+      runFor 1ms: kill kid1 reason="stop timeout";
       kid1 dies: lost kid1 connections=1 unanswered=0, gone kid1, serverStopped`,
   ],
   'graceful stop: replaces a kid that dies, but does not grow the pool': [
@@ -148,8 +148,8 @@ testScripts({
     { startKids: 2, maxKids: 2 },
     `
       connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
-      quickStop: send quit to kid1, send quit to kid2, close listener0; advance 999ms;
-      advance 1ms: kill kid1 reason="quick stop", kill kid2 reason="quick stop";
+      quickStop: send quit to kid1, send quit to kid2, close listener0; runFor 999ms;
+      runFor 1ms: kill kid1 reason="quick stop", kill kid2 reason="quick stop";
       kid1 dies: gone kid1;
       kid2 dies: lost kid2 connections=0 unanswered=1, gone kid2, serverStopped`,
   ],
@@ -159,15 +159,15 @@ testScripts({
       connect 2 clients + turn: unwatch listener0, order kid1 to accept 1; gracefulStop;
       quickStop: send quit to kid1, close listener0; gracefulStop;
       quickStop: send quit to kid1 (asked again, it is said again);
-      advance 1000ms: kill kid1 reason="quick stop"`,
+      runFor 1000ms: kill kid1 reason="quick stop"`,
   ],
   'graceful stop: stopTimeout counts from its start, not from `leave`': [
     { startKids: 1, maxKids: 1, stopTimeout: 3000 },
     `
       connect 2 clients + turn: unwatch listener0, order kid1 to accept 1; kid1 accepts 1; turn;
-      gracefulStop; advance 1999ms (a client waits for the only slot);
-      advance 1ms: send leave to kid1, backlogReset count=1, close listener0; advance 999ms;
-      advance 1ms: kill kid1 reason="stop timeout"`,
+      gracefulStop; runFor 1999ms (a client waits for the only slot);
+      runFor 1ms: send leave to kid1, backlogReset count=1, close listener0; runFor 999ms;
+      runFor 1ms: kill kid1 reason="stop timeout"`,
   ],
   'graceful stop: finishes in the next turn if no kid was spawned yet': [
     {},
@@ -223,7 +223,7 @@ testScripts({
     { ...single, takesOrders: false },
     `
       startWithoutKids; turn: spawn kid1; parkServer: send leave to kid1, serverParked;
-      advance 29999ms; advance 1ms: kill kid1 reason="stop timeout"`,
+      runFor 29999ms; runFor 1ms: kill kid1 reason="stop timeout"`,
   ],
 })
 
@@ -260,7 +260,7 @@ testScripts({
   ],
   'graceful stop: a replacement waits for restartDelay': [
     { ...single, restartDelay: 500 },
-    `${diesInStop}; turn; advance 499ms; advance 1ms: spawn kid2`,
+    `${diesInStop}; turn; runFor 499ms; runFor 1ms: spawn kid2`,
   ],
   'graceful stop: does not wait for a restartDelay that ends too late': [
     { ...single, restartDelay: 60_000 },

@@ -53,15 +53,15 @@ testScripts({
     `
       reload; turn: spawn kid4; turn: spawn kid5; turn: spawn kid6;
       kidStates: idle, idle, idle, pending, pending, pending; kid4 sends idle slots=1;
-      kid5 sends idle slots=1; advance 9500ms;
+      kid5 sends idle slots=1; runFor 9500ms;
       kidStates: idle, idle, idle, pending, pending, pending (who has said idle is not late);
       kid3 acceptsNewClient; kid6 sends idle slots=1;
       turn: send closeAfterResponses to kid1, send closeAfterResponses to kid2,
         send closeAfterResponses to kid3, watch listener0
         (old kids announce the end of their connections);
-      kid2 acceptsNewClient; kid2 sends park seq=2 count=1; advance 990ms: watch listener0;
+      kid2 acceptsNewClient; kid2 sends park seq=2 count=1; runFor 990ms: watch listener0;
       kidStates: idle, idle, busy, pending, pending, pending;
-      advance 20ms: up kid4, leaving kid1 reason="reload", send leave to kid1, up kid5,
+      runFor 20ms: up kid4, leaving kid1 reason="reload", send leave to kid1, up kid5,
         leaving kid2 reason="reload", send leave to kid2, up kid6, leaving kid3 reason="reload",
         send leave to kid3, reloaded, send closeParked to kid2 reason="stop"
         (no client goes on with the old release);
@@ -98,9 +98,9 @@ testScripts({
     switching,
     `
       reload; turn: spawn kid2; kid2 sends idle slots=1; turn: send closeAfterResponses to kid1;
-      kid2 dies: gone kid2; advance 1000ms: spawn kid3; kid3 sends idle slots=1;
-      turn: send closeAfterResponses to kid1; advance 999ms;
-      advance 1ms: up kid3, leaving kid1 reason="reload", send leave to kid1, reloaded`,
+      kid2 dies: gone kid2; runFor 1000ms: spawn kid3; kid3 sends idle slots=1;
+      turn: send closeAfterResponses to kid1; runFor 999ms;
+      runFor 1ms: up kid3, leaving kid1 reason="reload", send leave to kid1, reloaded`,
   ],
   'reloadStep all: a new kid that has been killed is not waited for': [
     { ...switching, startKids: 2, maxKids: 2 },
