@@ -5,7 +5,9 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { connect, type ListenOptions } from 'node:net'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { readTcpListeners } from '../../../src/system/sockets/tcp-listeners.js'
 import { startHerd } from '../../../src/tools/herd/herd-processes.js'
+import { findNeighbors } from '../../../src/tools/herd/probe/backends.js'
 import type { HerdTestResult } from '../../../src/tools/herd/probe/result.js'
 import { freePort, shortTempDirectory } from '../../support/harness/addresses.js'
 import { assertCliFails, CliRun, fixture } from '../../support/harness/run.js'
@@ -124,6 +126,17 @@ t.test('herd test', async (t) => {
     t.match(verdict, 'a single worker process with one waiting thread')
     t.ok(connections <= 8, `${connections} connections`)
     t.match(advice.at(-1), `also woke ${path} (herd-server.cjs).`)
+  })
+
+  t.test('herd test: a worker that has started late is not a server behind a proxy', async (t) => {
+    const port = await freePort()
+    const { pid } = await startCluster(t, 'none', 1, 'http', { host, port })
+    const isOwn = ({ address }: { address: string }) => address === `${host}:${port}`
+    const inodes = readTcpListeners('self')
+      .filter(isOwn)
+      .map(({ inode }) => inode)
+    t.ok(findNeighbors([pid as number], []).some(isOwn), 'the worker holds the listener')
+    t.notOk(findNeighbors([pid as number], inodes).some(isOwn))
   })
 
   t.test('herd test: refuses a missing listener, and the directory of a lab run', async (t) => {

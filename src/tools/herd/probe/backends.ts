@@ -38,7 +38,10 @@ const minNoiseShare = 0.5
 const maxNoisyIntervals = 4
 
 /** The listeners of all other servers whose descriptors we may read. */
-export function findNeighbors(serverPids: readonly number[]): Neighbor[] {
+export function findNeighbors(
+  serverPids: readonly number[],
+  serverInodes: readonly number[],
+): Neighbor[] {
   const unixListeners = readUnixSockets()
     // journald wakes for each line of an access log.
     .filter(({ isListening, path }) => isListening && !path.startsWith('/run/systemd/'))
@@ -49,6 +52,8 @@ export function findNeighbors(serverPids: readonly number[]): Neighbor[] {
   const pidsByAddress = new Map<string, Set<number>>()
   for (const [pid, inodes] of readSocketsByPid()) {
     if (pid === process.pid || serverPids.includes(pid)) continue
+    // A worker that has started during the test.
+    if (inodes.some((inode) => serverInodes.includes(inode))) continue
     for (const address of inodes.flatMap((inode) => addressByInode.get(inode) ?? []))
       pidsByAddress.set(address, (pidsByAddress.get(address) ?? new Set<number>()).add(pid))
   }

@@ -212,7 +212,7 @@ class ServerObserver {
 
   /** Sends nothing to the other servers. The first connection rules out most of them. */
   async #findBackends(): Promise<Backend[]> {
-    let neighbors = findNeighbors(this.#pids)
+    let neighbors = findNeighbors(this.#pids, this.#listener.inodes)
     const probes: Probe[] = []
     await this.#repeat('backends', async () => {
       if (neighbors.length === 0) return
