@@ -15,6 +15,7 @@ import {
   type FoundSupervisor,
   findSelectableServers,
   findServerOfProject,
+  findServers,
   findSupervisors,
   formatOwnerSuffix,
   haveSameOwner,
@@ -99,7 +100,8 @@ function targetOneServer(server: FoundServer, lists: readonly FoundSupervisor[])
  * @throws NoServerError
  */
 export async function chooseAllTargets(): Promise<CommandTargets[] | undefined> {
-  const [servers, allLists] = await Promise.all([findSelectableServers(), findSupervisors()])
+  const [searchResult, allLists] = await Promise.all([findSelectableServers(), findSupervisors()])
+  const servers = await withoutExitedMembers(searchResult, allLists)
   const members = allLists.flatMap(({ report }) => report.servers)
   const reports = servers.responsiveServers.map(({ report }) => report)
   if ([...reports, ...members].some(({ name }) => name === 'all')) return undefined
@@ -174,10 +176,11 @@ function describeList(list: FoundSupervisor): string {
  * there are more, the list whose file is in the working directory, if the command clearly means it.
  */
 async function chooseDefaultTargets(
-  foundServers: SearchResult,
+  searchResult: SearchResult,
   command: string,
 ): Promise<CommandTargets> {
   const lists = await findSupervisors()
+  const foundServers = await withoutExitedMembers(searchResult, lists)
   // In the project of a list, the command may mean all its servers, even those that are down.
   const own = lists.every(isOtherProjectsList) ? findServerOfProject(foundServers) : undefined
   if (own !== undefined) return targetOneServer(own, lists)
@@ -216,6 +219,24 @@ async function chooseDefaultTargets(
     : [selectServer(servers, {}, `${hint}${listHint}`)]
   const targets = chosen.map(({ controlClient, report }) => ({ name: report.name, controlClient }))
   return { servers: targets, selectionKind: 'nothing' }
+}
+
+/** A list's server that has exited since it responded would look like one outside that list. */
+async function withoutExitedMembers(
+  servers: SearchResult,
+  lists: readonly FoundSupervisor[],
+): Promise<SearchResult> {
+  if (lists.length === 0) return servers
+  const hasExited = async (server: FoundServer): Promise<boolean> => {
+    if (!belongsToCurrentUser(server) || lists.some((list) => findMemberReport(list, server)))
+      return false
+    const { responsiveServers, unresponsiveServers } = await findServers({
+      pid: `${server.report.pid}`,
+    })
+    return responsiveServers.length + unresponsiveServers.length === 0
+  }
+  const exited = await Promise.all(servers.responsiveServers.map(hasExited))
+  return { ...servers, responsiveServers: servers.responsiveServers.filter((_, at) => !exited[at]) }
 }
 
 function withoutOtherNamespaces(servers: SearchResult): SearchResult {

@@ -1,6 +1,7 @@
 /** Which servers a command line selects, and what a command does with the servers of a list. */
 
 import { mkdirSync, writeFileSync } from 'node:fs'
+import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import { type Test, test } from 'tap'
@@ -335,3 +336,20 @@ test('ctl prompt: Ctrl-C ends the running command first, and then the prompt', a
   t.match(await result, /exit 0$/)
   t.notOk(stdio.stdin.isRaw)
 })
+
+for (const line of ['ctl stop', 'ctl stop all'])
+  test(`${line}: stops a list although one of its servers exits during the search`, async (t) => {
+    const { addServer, addList, run } = setUp(t)
+    await addServer('a', pidA)
+    const crashing = await addServer('b', pidB)
+    crashing.replies['/status'] = (response: ServerResponse) => {
+      const report = JSON.stringify(serverReport({ name: 'b', pid: pidB }))
+      response.end(report, crashing.close)
+    }
+    const list = await addList([
+      { name: 'a', pid: pidA },
+      { name: 'b', state: 'resting' },
+    ])
+    t.match(await run(line), /exit 0$/)
+    t.strictSame(list.posts.toSorted(), ['/stop?name=a', '/stop?name=b'])
+  })
