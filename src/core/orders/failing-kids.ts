@@ -11,7 +11,7 @@ import { canServe } from '../units/members.js'
  * is the last choice until about N - 1 connections have gone elsewhere.
  *
  * That is its share under round robin, so nobody has to decide whether the kid or the request was
- * at fault. No client waits for this: the last choice is still ordered if no other kid is idle.
+ * at fault. The last choice is still ordered if no other kid has a free slot.
  */
 
 /** After this long without a client, the next one returns to the most recently used kid. */
