@@ -351,5 +351,5 @@ for (const line of ['ctl stop', 'ctl stop all'])
       { name: 'b', state: 'resting' },
     ])
     t.match(await run(line), /exit 0$/)
-    t.strictSame(list.posts.toSorted(), ['/stop?name=a', '/stop?name=b'])
+    t.strictSame(list.posts.sort(), ['/stop?name=a', '/stop?name=b'])
   })
