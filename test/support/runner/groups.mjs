@@ -9,6 +9,9 @@ import { createHash } from 'node:crypto'
 const isolatedPaths =
   /^unit\/(system\/|parent\/server\/open-listeners|features\/(serving\/(listeners\/socket-activation\/adopt|http\/(apps|upgrade\.))|operations\/service\/notify))/
 
+const slowPaths =
+  /^(suites\/(drain|explore|faults|conformance\/conversations)\/[^/]+|integration\/pdf-example)\.long\./
+
 const otherFiles = { name: 'other', processes: 4 }
 
 /**
@@ -19,6 +22,8 @@ const otherFiles = { name: 'other', processes: 4 }
 const rows = [
   // These need earlier releases, and build them only once.
   { name: 'release', paths: /^integration\/release\/(?!handover)/, processes: 1 },
+  // Each of these takes minutes, so together they would be the last process to end.
+  { name: 'slow', paths: slowPaths, processes: Infinity },
   { name: 'simulated users', paths: /^integration\/simulated-users\//, processes: 1 },
   { name: 'process', paths: /^integration\/process\//, processes: 6 },
   { name: 'cli', paths: /^(integration|unit)\/cli\//, processes: 6 },
