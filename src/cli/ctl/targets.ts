@@ -226,13 +226,12 @@ async function withoutExitedMembers(
   servers: SearchResult,
   lists: readonly FoundSupervisor[],
 ): Promise<SearchResult> {
-  if (lists.length === 0) return servers
+  const members = lists.filter(belongsToCurrentUser).flatMap(({ report }) => report.servers)
   const hasExited = async (server: FoundServer): Promise<boolean> => {
-    if (!belongsToCurrentUser(server) || lists.some((list) => findMemberReport(list, server)))
-      return false
-    const { responsiveServers, unresponsiveServers } = await findServers({
-      pid: `${server.report.pid}`,
-    })
+    const { name, pid } = server.report
+    const mayBeFormerMember = members.some((each) => each.name === name && each.pid !== pid)
+    if (!mayBeFormerMember || !belongsToCurrentUser(server)) return false
+    const { responsiveServers, unresponsiveServers } = await findServers({ pid: `${pid}` })
     return responsiveServers.length + unresponsiveServers.length === 0
   }
   const exited = await Promise.all(servers.responsiveServers.map(hasExited))

@@ -353,3 +353,15 @@ for (const line of ['ctl stop', 'ctl stop all'])
     t.match(await run(line), /exit 0$/)
     t.strictSame(list.posts.sort(), ['/stop?name=a', '/stop?name=b'])
   })
+
+test('ctl stop: a server outside the list counts, even if its parent exits during the search', async (t) => {
+  const { addServer, addList, run } = setUp(t)
+  await addServer('a', pidA)
+  // As at the end of an upgrade.
+  const oldParent = await addServer('b', pidB)
+  oldParent.replies['/status'] = (response: ServerResponse) =>
+    response.end(JSON.stringify(serverReport({ name: 'b', pid: pidB })), oldParent.close)
+  const list = await addList([{ name: 'a', pid: pidA }])
+  t.match(await run('ctl stop'), 'exit 2: several servers are running')
+  t.strictSame(list.posts, [])
+})
