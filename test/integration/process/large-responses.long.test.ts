@@ -65,6 +65,8 @@ async function start(t: Test, handler: string, flags: string[], count: number, r
   return {
     responseCount,
     stop,
+    /** What the clients have acknowledged, and when that was first seen. */
+    progress: { acked: '', at: 0 },
     waitForResponses: (wanted: number) =>
       waitUntil(() => responseCount() >= wanted, `${wanted} responses`),
     /** The server's side of each connection, as `ss` describes it. */
@@ -110,10 +112,20 @@ function countEnlargedBuffers(server: { listSockets(): string }): number {
   return sendBuffers.filter(([, bytes]) => Number(bytes) > 2 * size).length
 }
 
-/** Waits until every client has taken nothing for that long. */
-function waitForStall(server: { listSockets(): string }, stallMs: number) {
-  const stalls = () => [...server.listSockets().matchAll(/lastsnd:(\d+)/g)]
-  return waitUntil(() => stalls().every(([, ms]) => Number(ms) > stallMs), 'the clients to stall')
+/**
+ * Waits until no client has acknowledged anything for that long. `lastsnd` does not show that,
+ * because each retransmission resets it, and these clients drop segments.
+ */
+function waitForStall(
+  { listSockets, progress }: Awaited<ReturnType<typeof start>>,
+  stallMs: number,
+) {
+  const hasStalled = () => {
+    const acked = `${listSockets().match(/bytes_acked:\d+/g)}`
+    if (acked !== progress.acked) Object.assign(progress, { acked, at: performance.now() })
+    return performance.now() - progress.at > stallMs
+  }
+  return waitUntil(hasStalled, 'the clients to stall')
 }
 
 test('large response: the 129th slow client keeps its slot', { skip }, async (t) => {
