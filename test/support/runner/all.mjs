@@ -143,8 +143,10 @@ const isRaw = process.env.TAP === '1'
 const reportProcess = isRaw || process.stdout.isTTY ? undefined : reportPlainly(t)
 if (!isRaw && process.stdout.isTTY) (await import('@tapjs/reporter')).report('terse', t, new Map())
 
-// The short tests mostly wait for processes and clients. Many long ones keep a CPU busy.
-const jobsPerCpu = long || all ? 2 : 3
+// The short tests mostly wait for processes and clients. Many long ones keep a CPU busy, and CI has
+// time to spare for them.
+const longJobsPerCpu = process.env.CI === undefined ? 2 : 1
+const jobsPerCpu = long || all ? longJobsPerCpu : 3
 t.jobs = jobsPerCpu * availableParallelism()
 const testCounts = await Promise.all(processes.map((each, at) => run(each, programs[at])))
 if (slowest) console.log(formatSlowestFiles(fileTimes, Number(slowest)))
