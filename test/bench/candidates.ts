@@ -154,7 +154,6 @@ function commandsOf(
           `${workers}`,
           ...flags,
           ...(server === 'fifo' ? fifoFlags : []),
-          ...(server === 'own-log' ? ['--env', `LOG_FILE=${outputName}`] : []),
           ...kidArguments(spec, port),
         ],
         reload: (pid) => [preforkdCli, 'reload', '--pid', `${pid}`],
@@ -267,6 +266,7 @@ export async function startApp(
   const env = {
     ...noTelemetry,
     ...spec.env,
+    ...(server === 'own-log' && { LOG_FILE: outputName }),
     PATH: searchPath,
     NODE_ENV: 'production',
     LISTENING_FILE: join(folder, 'listening'),

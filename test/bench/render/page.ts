@@ -51,7 +51,7 @@ export function renderBlocks(results: Results, readme = ''): Record<string, stri
 export function renderDatedBlocks(results: Results): Record<string, string> {
   const { startedAt, versions } = results.environment
   const warning = results.plan.isQuick ? ', in rounds that are too short to compare servers' : ''
-  const note = `Measured separately, on ${startedAt.slice(0, 10)} with Node.js ${versions['Node.js']}${warning}.`
+  const note = `Measured separately, on ${startedAt.slice(0, 10)} with preforkd ${versions.preforkd} and Node.js ${versions['Node.js']}${warning}.`
   const blocks = renderBlocks(results)
   for (const name of sectionNames) blocks[name] = `${wrapText(note)}\n${blocks[name]}`
   return blocks
