@@ -4,7 +4,7 @@ import { test } from 'tap'
 import { isInCrashLoop, newCrashLoop, recordCrash } from '../../../src/core/pool/crash-loop.js'
 import type { CoreSettings } from '../../../src/core/settings.js'
 import { ofType, Scenario } from './scenario.js'
-import { forKids, forking, testScripts, unitIsUp } from './scripts.js'
+import { clusterApp, forKids, testScripts, unitIsUp } from './scripts.js'
 
 const server = { startKids: 1, maxKids: 1, readyTimeout: Number.POSITIVE_INFINITY }
 const worker = { ...server, hasClients: false }
@@ -51,7 +51,7 @@ testScripts({
       isInCrashLoop: false`,
   ],
   'crash loop: cluster workers count, but their app decides when it forks again': [
-    { ...forking, restartDelay: 5_000 },
+    { ...clusterApp, restartDelay: 5_000 },
     `
       ${unitIsUp}; ${forKids(2, 3, `kidN dies: gone kidN; ${refork}`)};
       ${forKids(4, 4, `kidN dies: gone kidN, crashLoop; ${refork}`)};
@@ -59,13 +59,13 @@ testScripts({
       runFor 1ms; isInCrashLoop: false`,
   ],
   'crash loop: cluster workers that exit with 0 do not count': [
-    forking,
+    clusterApp,
     `
       ${unitIsUp}; ${forKids(2, 4, `kidN dies exitCode=0: gone kidN; ${refork}`)};
       isInCrashLoop: false`,
   ],
   'crash loop: the workers of a unit that is still starting do not count': [
-    forking,
+    clusterApp,
     `
       ${unitIsUp}; kid1 recycleRequested; turn: spawn kid3;
       ${forKids(4, 6, 'kid3 forksWorker: spawn kidN; kidN dies: gone kidN')}; isInCrashLoop: false`,
@@ -109,7 +109,7 @@ testScripts({
       kid2 dies: gone kid2, restartDelayed kid2 1000ms; runFor 999ms; runFor 1ms: spawn kid3`,
   ],
   'restartDelay: a dying cluster worker does not delay the successor of its unit': [
-    { ...forking, restartDelay: 1_000 },
+    { ...clusterApp, restartDelay: 1_000 },
     `${unitIsUp}; kid2 hangsUp; kid1 recycleRequested; turn: spawn kid3`,
   ],
 })

@@ -4,7 +4,7 @@ import { test } from 'tap'
 import type { Effect } from '../../../src/core/events.js'
 import type { CoreSettings } from '../../../src/core/settings.js'
 import { effectTypes, Scenario } from './scenario.js'
-import { forking, testScripts, unitIsUp } from './scripts.js'
+import { clusterApp, testScripts, unitIsUp } from './scripts.js'
 
 function frozenPool(changes: Partial<CoreSettings> = {}): Scenario {
   const scenario = Scenario.ready(changes)
@@ -161,7 +161,7 @@ testScripts({
     `
       kid3 dies: gone kid3; turn: spawn kid4; freezePool thawsOnStart;
       kid4 sends idle slots=1: up kid4; kid2 dies: gone kid2; runFor 1000ms: spawn kid5;
-      kid5 sends idle slots=1: up kid5, thawed kid5`,
+      kid5 sends idle slots=1: up kid5, poolThawedBy kid5`,
   ],
   'frozen pool after a failed start: without a kid, there is no pause and no thaw': [
     { startKids: 1 },
@@ -170,7 +170,7 @@ testScripts({
       kid2 sends idle slots=1: up kid2`,
   ],
   'frozen pool: a cluster worker that comes up does not thaw it': [
-    forking,
+    clusterApp,
     `${unitIsUp}; freezePool; kid1 forksWorker: spawn kid3; kid3 listensAndSendsIdle: up kid3`,
   ],
   'frozen pool: a probe that has no room is retried after a second, not at once': [
@@ -181,7 +181,7 @@ testScripts({
       nextTurnIn: 1000ms; kid2 dies: gone kid2; turn: spawn kid3`,
   ],
   'frozen pool: ends when only a cluster primary is left': [
-    forking,
+    clusterApp,
     `${unitIsUp}; freezePool; kid2 dies: gone kid2; kid1 recycleRequested; turn: spawn kid3`,
   ],
 })

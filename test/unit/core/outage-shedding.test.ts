@@ -1,6 +1,6 @@
 /** Tests what counts as an outage, and how many connections it sheds. */
 
-import { forKids, forking, testScripts, unitIsUp } from './scripts.js'
+import { clusterApp, forKids, testScripts, unitIsUp } from './scripts.js'
 
 const server = { startKids: 1, maxKids: 1, readyTimeout: Number.POSITIVE_INFINITY }
 const onDemand = { ...server, minKids: 0 }
@@ -95,21 +95,21 @@ testScripts({
       turn: shedConnections count=1`,
   ],
   'outage: a cluster worker that crashes before it listens is a failed start': [
-    forking,
+    clusterApp,
     `${reforked}; kid3 exitsAsWorker crashed: gone kid3; ${nextClient}, shedConnections count=1`,
   ],
   'outage: a cluster worker that exits with 0 before it listens is no failed start': [
-    forking,
+    clusterApp,
     `${reforked}; kid3 dies exitCode=0: gone kid3; ${nextClient}`,
   ],
   'outage: a cluster worker that crashes while it listens is no failed start': [
-    forking,
+    clusterApp,
     `
       ${unitIsUp}; kid2 hangsUp; kid1 forksWorker: spawn kid3; turn; kid2 dies: gone kid2;
       ${nextClient}`,
   ],
   'outage: a cluster worker that has served and closed its server is no failed start': [
-    forking,
+    clusterApp,
     `
       ${unitIsUp}; kid2 acceptsNewClient; turn: watch listener0;
       kid2 finishesConnection: done kid2 count=1; kid1 forksWorker: spawn kid3;

@@ -37,6 +37,7 @@ const notificationNames: EffectNames = {
   overdue: 'exceededMaxAge',
   parked: 'serverParked',
   stopped: 'serverStopped',
+  thawed: 'poolThawedBy',
   tooSlow: 'exceededReadyTimeout',
 }
 

@@ -17,7 +17,7 @@ import { runEvent, toProtocolWords } from './script-events.js'
 export type ScriptCase = readonly [settings: Partial<CoreSettings>, script: string]
 
 /** The settings of an app that uses node:cluster. */
-export const forking = {
+export const clusterApp = {
   startKids: 1,
   startsFirstKidAlone: true,
   readyTimeout: Number.POSITIVE_INFINITY,

@@ -2,7 +2,7 @@
 
 import { test } from 'tap'
 import { ofType, Scenario } from './scenario.js'
-import { forking, testScripts, unitIsUp } from './scripts.js'
+import { clusterApp, testScripts, unitIsUp } from './scripts.js'
 
 const oneKid = { startKids: 1, maxKids: 1 }
 const twoKids = { startKids: 2, maxKids: 2 }
@@ -94,7 +94,7 @@ testScripts({
       connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1`,
   ],
   'poolFull: is never reported for a cluster unit': [
-    { ...forking, ...abrupt, minKids: 0, maxKids: 1 },
+    { ...clusterApp, ...abrupt, minKids: 0, maxKids: 1 },
     `
       ${unitIsUp}; kid2 acceptsNewClient; turn: watch listener0;
       connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1;
@@ -135,13 +135,13 @@ testScripts({
       runFor 3000ms`,
   ],
   'cluster unit: is overloaded below maxKids, because the app decides its size': [
-    { ...forking, ...abrupt },
+    { ...clusterApp, ...abrupt },
     `
       ${unitIsUp}; kid2 acceptsNewClient; turn: watch listener0;
       connect 1 client + turn: unwatch listener0, overloadBegan, shedConnections count=1`,
   ],
   'cluster unit: does not retire after idleTimeout': [
-    { ...forking, minKids: 0, idleTimeout: 1_000 },
+    { ...clusterApp, minKids: 0, idleTimeout: 1_000 },
     `${unitIsUp}; runFor 5000ms; nextTurnIn: never`,
   ],
   'reloadStep 0: a full pool is overloaded during a reload, as long as a kid serves': [

@@ -1,6 +1,6 @@
 /** Tests which kid drains or waits when the machine has no room for another. */
 
-import { forking, testScripts, unitIsUp } from './scripts.js'
+import { clusterApp, testScripts, unitIsUp } from './scripts.js'
 
 const kids = (count: number) => ({ startKids: count, maxKids: count, minSpare: count })
 const drains = (kid: number) =>
@@ -31,7 +31,7 @@ testScripts({
     'freezePool thawsOnStart; kid2 leaksAndMustDrainFirst',
   ],
   'drain first: spares a cluster worker': [
-    forking,
+    clusterApp,
     `
       ${unitIsUp}; kid1 forksWorker: spawn kid3; kid3 listensAndSendsIdle: up kid3;
       kid2 leaksAndMustDrainFirst`,
@@ -77,7 +77,7 @@ testScripts({
     'memoryReading limit=100MB perKid=100MB isFull; reload; turn: spawn kid2',
   ],
   'reload with full memory: a cluster unit serves until its successor is up': [
-    forking,
+    clusterApp,
     `${unitIsUp}; memoryReading limit=100MB perKid=100MB isFull; reload; turn: spawn kid3`,
   ],
   'reload with full memory: an empty pool does not wait for its draining kid': [
