@@ -303,7 +303,7 @@ testScripts({
       kid1 accepts 1; kid2 sends resume seq=1 count=1; kid2 accepts 0;
       kid2 sends leaving reason="tired": leaving kid2 reason="tired";
       resize by=-1: resized maxKids=1; kid2 sends park seq=1 count=1;
-      turn: send slotPressure to kid1, send slotPressure to kid2`,
+      turn: send closeSomeParked to kid1, send closeSomeParked to kid2`,
   ],
   'shrinking pool: a kid without parked connections is preferred to one that has been idle longer':
     [

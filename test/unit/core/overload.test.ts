@@ -136,15 +136,15 @@ testScripts({
     `
       connect 4 clients + turn: unwatch listener0, order kid2 to accept 2, order kid1 to accept 2;
       kid1 accepts 2; kid2 accepts 2; turn: watch listener0;
-      connect 1 client + turn: unwatch listener0, send slotPressure to kid1,
-        send slotPressure to kid2;
+      connect 1 client + turn: unwatch listener0, send closeSomeParked to kid1,
+        send closeSomeParked to kid2;
       runFor 1000ms: overloadBegan (once); kid2 finishesConnection: done kid2 count=1;
       turn: order kid2 to accept 1; kid2 accepts 1; turn: watch listener0; runFor 1ms;
-      connect 1 client + turn: unwatch listener0, send slotPressure to kid1,
-        send slotPressure to kid2 (and again when it comes back);
+      connect 1 client + turn: unwatch listener0, send closeSomeParked to kid1,
+        send closeSomeParked to kid2 (and again when it comes back);
       kid1 finishesConnection: done kid1 count=1; turn: order kid1 to accept 1; kid1 accepts 1;
       turn: watch listener0; connect 1 client + turn: unwatch listener0 (but not within a moment);
-      runFor 10ms: send slotPressure to kid1, send slotPressure to kid2`,
+      runFor 10ms: send closeSomeParked to kid1, send closeSomeParked to kid2`,
   ],
   '`pressure` notice: is not sent to kids that cannot park connections': [
     { startKids: 1, maxKids: 1 },
@@ -240,6 +240,6 @@ testScripts({
       kid2 killRequested: kill kid2 reason="asked"; resize by=-1: resized maxKids=2;
       resize by=-1: resized maxKids=1;
       connect 2 clients + turn: unwatch listener0, order kid3 to accept 1; kid3 accepts 1;
-      turn: send slotPressure to kid3`,
+      turn: send closeSomeParked to kid3`,
   ],
 })

@@ -148,7 +148,7 @@ testScripts({
     { startKids: 2, maxKids: 2 },
     `
       connect 1 client + turn: unwatch listener0, order kid2 to accept 1;
-      quickStop: send quit to kid1, send quit to kid2, close listener0; runFor 999ms;
+      quickStop: send SIGQUIT to kid1, send SIGQUIT to kid2, close listener0; runFor 999ms;
       runFor 1ms: kill kid1 reason="quick stop", kill kid2 reason="quick stop";
       kid1 dies: gone kid1;
       kid2 dies: lost kid2 connections=0 unanswered=1, gone kid2, serverStopped`,
@@ -157,8 +157,8 @@ testScripts({
     { startKids: 1, maxKids: 1 },
     `
       connect 2 clients + turn: unwatch listener0, order kid1 to accept 1; gracefulStop;
-      quickStop: send quit to kid1, close listener0; gracefulStop;
-      quickStop: send quit to kid1 (asked again, it is said again);
+      quickStop: send SIGQUIT to kid1, close listener0; gracefulStop;
+      quickStop: send SIGQUIT to kid1 (asked again, it is said again);
       runFor 1000ms: kill kid1 reason="quick stop"`,
   ],
   'graceful stop: stopTimeout counts from its start, not from `leave`': [
