@@ -30,6 +30,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     corrected: 'a handler without an export was only told to drop --handler',
   },
   {
+    file: 'test/integration/docs/guide.long.test.ts',
+    title: /^guide: the tutorial's steps print.* > cp -r releases\/1 releases\/2/,
+    corrected: 'a reload denied traffic that it cannot see, such as gRPC',
+  },
+  {
     file: 'test/unit/cli/ctl/top.test.ts',
     title: /^top: a confirmation counts only.* > should match pattern/,
     corrected: 'top offered to add a kid where it only raises maxKids',
