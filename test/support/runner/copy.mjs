@@ -30,8 +30,9 @@ export function withProjectCopy(name, work) {
     symlinkSync(join(projectRoot, 'node_modules'), join(copy, 'node_modules'))
     work(folder, copy)
   } catch (error) {
-    // The failed command has already printed the details.
-    process.stderr.write(`${error.message}\n`)
+    const isMissingProgram = error.code === 'ENOENT' && error.syscall.startsWith('spawn')
+    // A command that has run has already printed the details.
+    console.error(isMissingProgram ? `${error.path} is not on the PATH` : error.message)
     process.exitCode = 1
   } finally {
     rmSync(folder, { recursive: true, force: true })
