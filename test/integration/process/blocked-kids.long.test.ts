@@ -40,6 +40,8 @@ withServer(
     const text = await fetchBody(served)
     t.match(text, /from \d+$/)
     t.notMatch(text, `from ${pid}`)
+    // A kid that is still loading Express may miss the 1 s that the final quick stop gives it.
+    await served.until(() => served.server.status().states.idle === 2)
   },
 )
 
