@@ -21,6 +21,7 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
     /^drain: the log names the work that was cut off/,
     /^kid\.waited: is the time/,
     /^app: idle TCP clients release their slots/,
+    /^async context: data that has waited for a slot/,
     /^app: is signaled once no client waits for a response/,
     /^stop: clients of a subscription without recent traffic/,
     // The time between a request and its FIN shows that the client has given up.
