@@ -34,10 +34,12 @@ const brokenDeploys: readonly [name: string, text: string, reason: RegExp][] = [
 
 test('SIGHUP: serves the new handler, a broken deploy keeps the old kids, and no client fails', async (t) => {
   const deploy = new DeployDirectory(t)
-  deploy.write(validConfiguration, 'preforkd.config.mjs')
+  // After `readyTimeout`, a server is ready even with one kid, so the start gets a long one.
+  deploy.write('export default { kids: 2, readyTimeout: "60s" }\n', 'preforkd.config.mjs')
   const config = ['--config', deploy.path('preforkd.config.mjs')]
   const server = new ServerUnderLoad(t, ['--handler', deploy.handler, ...config])
   await server.waitForLog(/^ready: 2 kids/)
+  deploy.write(validConfiguration, 'preforkd.config.mjs')
   server.clients.begin(8)
   let [serves, reloads] = ['one', 0]
   for (const [name, text, reason] of brokenDeploys) {
