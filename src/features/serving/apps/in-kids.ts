@@ -42,7 +42,7 @@ export function attach(kid: KidProcess): KidFeature {
   // `DynamicListeners` empties the list.
   const inheritedListeners = [...listeners]
   protectSocketFiles(inheritedListeners)
-  const claims = createListenerClaims(startupInfo, () => kid.isUp)
+  const claims = createListenerClaims(kid)
   const channel = channelOf(kid)
   const role = isWorker
     ? { id: 0, isPrimary: false, channel }
@@ -59,17 +59,16 @@ export function attach(kid: KidProcess): KidFeature {
   }
 }
 
-function createListenerClaims(
-  { listeners, settings }: KidStartupInfo,
-  isKidUp: () => boolean,
-): ListenerClaims {
+function createListenerClaims(kid: KidProcess): ListenerClaims {
+  const { listeners, settings } = kid.startupInfo
+  const isDraining = () => kid.handleDependencies.signal.aborted
   if (settings.primaryPid !== undefined && settings.firstListenerFd === undefined)
     return noListenerClaims
   return settings.places === undefined
     ? new StaticListeners(
         listeners.map(({ number, fd }) => ({ number, ...addressOfDescriptor(fd) })),
       )
-    : new DynamicListeners(settings.places, listeners, isKidUp)
+    : new DynamicListeners(settings.places, listeners, () => kid.isUp, isDraining)
 }
 
 /** Reads and removes the cluster role that the parent put in the environment. */

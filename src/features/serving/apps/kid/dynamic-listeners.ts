@@ -44,11 +44,14 @@ export class DynamicListeners implements ListenerClaims {
   readonly opensListenersOnRequest = true
   readonly #settings: DynamicListenerSettings
   readonly #isKidUp: () => boolean
+  readonly #isDraining: () => boolean
   /** The listeners that this kid may get orders for, by number. */
   readonly #listeners: InheritedListener[]
   readonly #inheritedListeners: readonly InheritedListener[]
   /** Listeners that other kids serve and this app has not claimed yet. */
   readonly #expectedListeners: Set<number>
+  /** The address of each listener at its last claim. */
+  readonly #lastClaims = new Map<number, ListenerAddress>()
   /** Set only if other kids have already opened ports. */
   readonly #portProbes: PortProbes | undefined
   /** What `addressForExportedApp()` has returned. The app's own calls have other options. */
@@ -59,9 +62,11 @@ export class DynamicListeners implements ListenerClaims {
     settings: DynamicListenerSettings,
     listeners: InheritedListener[],
     isKidUp: () => boolean,
+    isDraining: () => boolean,
   ) {
     this.#settings = settings
     this.#isKidUp = isKidUp
+    this.#isDraining = isDraining
     this.#expectedListeners = new Set(settings.usual)
     this.#inheritedListeners = listeners.splice(0)
     this.#listeners = listeners
@@ -112,11 +117,16 @@ export class DynamicListeners implements ListenerClaims {
     if (reply.places.length === 0 && request.port === 0 && this.#isKidUp()) return 'alone'
     return reply.places.map(({ listener, spare }) => {
       this.#expectedListeners.delete(listener)
+      const lastClaim = this.#lastClaims.get(listener)
+      // A draining kid has closed its listeners, so the descriptor may be something else by now.
+      if (lastClaim !== undefined && this.#isDraining()) return lastClaim
       const inheritedListener =
         this.#inheritedListeners[listener] ??
         this.#listenerFromSpareSocket(listener, spare as number)
       this.#listeners[listener] = inheritedListener
-      return { number: listener, ...addressOfDescriptor(inheritedListener.fd) }
+      const claim = { number: listener, ...addressOfDescriptor(inheritedListener.fd) }
+      this.#lastClaims.set(listener, claim)
+      return claim
     })
   }
 

@@ -103,7 +103,12 @@ async function createDynamic(t: Test, changes: object = {}, isKidUp = false) {
     knowsFree: true,
     ...changes,
   }
-  const claims = new DynamicListeners(settings, listeners, () => isKidUp)
+  const claims = new DynamicListeners(
+    settings,
+    listeners,
+    () => isKidUp,
+    () => false,
+  )
   /** Runs `action` with the parent's reply already in the pipe. */
   const exchange = (
     action: () => unknown,
