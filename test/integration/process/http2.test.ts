@@ -28,20 +28,20 @@ withServer(
   async (t, served) => {
     const kid = () => served.server.status().kids[0]
     const [busy, other] = [connect(served.server.url), connect(served.server.url)]
-    const order: string[] = []
     // A new connection has a slot too, which must not be mistaken for that of a request.
     await Promise.all([ask(busy, '/0'), ask(other, '/0')])
     await served.until(() => kid()?.parked === 2, 'both connections to be idle')
     const firstStreams = [busy.request({ ':path': '/never' }), busy.request({ ':path': '/never' })]
     await served.until(() => kid()?.held === 1, 'the first requests to start')
-    const busyRequests = Array.from({ length: 8 }, async () => order.push(await ask(busy, '/30')))
-    busyRequests.push(ask(other, '/29').then((path) => order.push(path)))
+    const busyRequests = Array.from({ length: 8 }, () => ask(busy, '/30'))
+    busyRequests.push(ask(other, '/29'))
     await served.until(() => kid()?.waiting === 1, 'the other client to wait')
-    const before = order.length
     for (const stream of firstStreams) stream.close()
     await Promise.all(busyRequests)
     t.equal(await ask(other, '/most'), '2')
-    t.ok(order.indexOf('/29') < before + 4, `the other client is answered in its turn: ${order}`)
+    // Ask the kid: a client that reads late gets the answers of one connection before the other's.
+    const order = (await ask(other, '/answered')).split(',').filter((path) => path !== '/0')
+    t.ok(order.slice(0, 4).includes('/29'), `the other client is answered in its turn: ${order}`)
 
     const endlessStreams = [
       busy.request({ ':path': '/never' }),
