@@ -37,3 +37,18 @@ for (const [title, isUnix, variables] of [
     t.strictSame(answers, new Array(3).fill(await fetchBody(target, '/')))
   })
 }
+
+test('reload: a draining kid that listens again keeps its sticky sessions', async (t) => {
+  const port = await freePorts()
+  const flags = ['--kids', '1', '--sticky', 'cookie:sid']
+  const run = new CliRun(t, [...flags, app], { env: { PORT: `${port}` } })
+  await run.ready()
+  const owner = await fetchBody(port, '/login')
+  const held = fetchBody(port, '/hold')
+  await run.logged(/^has a request/)
+  run.signal('SIGHUP')
+  await run.logged(/^listens again/)
+  t.equal(await fetchBody(port, { path: '/release', headers: { cookie: 'sid=abc123' } }), owner)
+  t.match(JSON.parse(await held), { port })
+  await run.stop(t)
+})

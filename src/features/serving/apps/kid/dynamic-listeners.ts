@@ -39,6 +39,7 @@ function formatUnsharedListenerWarning(address: string, max = defaultMaxSharedAd
 
 type DynamicListenerSettings = NonNullable<KidSettings['places']>
 type InheritedListener = KidStartupInfo['listeners'][number]
+type Claim = { inheritedListener: InheritedListener; address: Omit<ListenerAddress, 'number'> }
 
 export class DynamicListeners implements ListenerClaims {
   readonly opensListenersOnRequest = true
@@ -50,8 +51,8 @@ export class DynamicListeners implements ListenerClaims {
   readonly #inheritedListeners: readonly InheritedListener[]
   /** Listeners that other kids serve and this app has not claimed yet. */
   readonly #expectedListeners: Set<number>
-  /** The address of each listener at its last claim. */
-  readonly #lastClaims = new Map<number, ListenerAddress>()
+  /** By listener number. */
+  readonly #lastClaims = new Map<number, Claim>()
   /** Set only if other kids have already opened ports. */
   readonly #portProbes: PortProbes | undefined
   /** What `addressForExportedApp()` has returned. The app's own calls have other options. */
@@ -117,16 +118,16 @@ export class DynamicListeners implements ListenerClaims {
     if (reply.places.length === 0 && request.port === 0 && this.#isKidUp()) return 'alone'
     return reply.places.map(({ listener, spare }) => {
       this.#expectedListeners.delete(listener)
-      const lastClaim = this.#lastClaims.get(listener)
       // A draining kid has closed its listeners, so the descriptor may be something else by now.
-      if (lastClaim !== undefined && this.#isDraining()) return lastClaim
+      const lastClaim = this.#isDraining() ? this.#lastClaims.get(listener) : undefined
       const inheritedListener =
+        lastClaim?.inheritedListener ??
         this.#inheritedListeners[listener] ??
         this.#listenerFromSpareSocket(listener, spare as number)
+      const address = lastClaim?.address ?? addressOfDescriptor(inheritedListener.fd)
       this.#listeners[listener] = inheritedListener
-      const claim = { number: listener, ...addressOfDescriptor(inheritedListener.fd) }
-      this.#lastClaims.set(listener, claim)
-      return claim
+      this.#lastClaims.set(listener, { inheritedListener, address })
+      return { number: listener, ...address }
     })
   }
 
