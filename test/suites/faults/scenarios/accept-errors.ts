@@ -51,7 +51,8 @@ async function survivesPersistentError(
   error: string,
   logPattern: RegExp,
 ): Promise<void> {
-  const server = await testBed.serve({ kids: 2 })
+  // strace can make orders late. A late order explains an empty answer, which skips the backoff.
+  const server = await testBed.serve({ kids: 2, lateAfter: 'never' })
   const traces = await Promise.all(
     server.kids.map((pid) => injectIntoProcess(testBed, pid, `accept4:error=${error}`)),
   )
@@ -65,10 +66,9 @@ async function survivesPersistentError(
     const { counters } = await server.status()
     assert.deepEqual(counters.kills, {})
     assert.equal(counters.deaths, 0)
-    // Each kid may get ten orders per second, plus ten before the backoff peaks. Each order that
-    // strace makes late allows one more.
-    const maxCalls = 2 * (10 * (elapsedMs / 1_000) + 10) + counters.late
-    assert.ok(calls <= maxCalls, `${calls} calls in ${elapsedMs} ms, ${counters.late} answers late`)
+    // Each kid may get ten orders per second, plus ten before the backoff peaks.
+    const maxCalls = 2 * (10 * (elapsedMs / 1_000) + 10)
+    assert.ok(calls <= maxCalls, `${calls} calls in ${elapsedMs} ms`)
     assert.equal(server.lines(logPattern).length, 1, 'logged exactly once')
   } finally {
     for (const trace of traces) await trace.stop()
