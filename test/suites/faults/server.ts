@@ -28,6 +28,8 @@ export interface LaunchOptions {
    * forking it.
    */
   readonly prefix?: readonly string[]
+  /** Node.js flags for the parent. */
+  readonly nodeFlags?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
   readonly cwd?: string
   /**
@@ -103,13 +105,13 @@ export class Server extends TestProcess {
   #requestCount = 0
 
   constructor(launch: LaunchOptions, ledger: ClientLedger) {
-    const { options, args, prefix = [], env, cwd, extraEvents = [], gateFile } = launch
+    const { options, args, prefix = [], nodeFlags = [], env, cwd, gateFile } = launch
     const preloadFlags = gateFile === undefined ? [] : ['--import', holdNewParentPreload]
     const program =
       args === undefined
-        ? [libraryScript, JSON.stringify({ options, tell: extraEvents })]
+        ? [libraryScript, JSON.stringify({ options, tell: launch.extraEvents ?? [] })]
         : [cliPath, ...args]
-    super([...prefix, process.execPath, ...preloadFlags, ...program], {
+    super([...prefix, process.execPath, ...nodeFlags, ...preloadFlags, ...program], {
       env: { ...env, FAULTS_GATE: gateFile },
       cwd,
       inherits: args === undefined ? { 3: 'ipc' } : {},

@@ -11,7 +11,7 @@ import type { Row } from '../row.js'
 import type { Server } from '../server.js'
 import { skipProgramTimeouts, skipReload } from '../skip-reasons.js'
 import type { TestBed } from '../test-bed.js'
-import { cpuTimeMs, residentKiB } from '../usage.js'
+import { cpuTimeMs, heapProbeFlags, measureHeapBytes, residentKiB } from '../usage.js'
 
 /**
  * An HTTP server cannot answer the fault client's final check, so these rows check it themselves.
@@ -32,19 +32,20 @@ async function serveHttp(testBed: TestBed, options: PreforkerOptions): Promise<S
 
 const batchSize = 250
 const totalClients = 10_000
-/**
- * The KiB of uncollected garbage that 5,000 connections may add. Leaking their sockets would add
- * more.
- */
-const maxKidGrowthKiB = 20_000
-const maxParentGrowthKiB = 8_000
+/** What 5,000 connections may add to the RSS. Leaking their sockets would add more. */
+const maxGrowthKiB = 4_000
+/** V8's optimizing compilers and its young generation move the RSS by several MB at random. */
+const steadyMemoryFlags = ['--no-opt', '--no-maglev', '--max-semi-space-size=1']
 
 /** Queues 10,000 clients in batches behind a busy kid. All disconnect before it accepts them. */
 async function disconnectManyClients(
   testBed: TestBed,
   disconnect: (socket: Socket) => void,
 ): Promise<void> {
-  const server = await testBed.serve({ kids: 1, logLevel: 'info' })
+  const server = await testBed.serve(
+    { kids: 1, logLevel: 'info', nodeArgs: [...steadyMemoryFlags, ...heapProbeFlags] },
+    { nodeFlags: steadyMemoryFlags, env: { FAULTS_WEIGHTS: testBed.directory } },
+  )
   const [kid = 0] = server.kids
   const baseline = { parent: 0, kid: 0, descriptors: 0 }
   for (let clientsDone = 0; clientsDone < totalClients; clientsDone += batchSize) {
@@ -54,6 +55,8 @@ async function disconnectManyClients(
     )
     busyClient.release()
     assert.equal(await busyClient.ended, 'ok')
+    // Collects garbage. Closed TLS sockets would otherwise pile up to 30 MB outside the heap.
+    await measureHeapBytes(kid, testBed.directory)
     // Take the baseline halfway, to exclude the one-time costs of the first connections.
     if (clientsDone + batchSize !== totalClients / 2) continue
     await server.waitForStatus(({ counters }) => counters.held === 0, 'rest')
@@ -66,12 +69,15 @@ async function disconnectManyClients(
   assert.equal(counters.accepted, totalClients + totalClients / batchSize + 1)
   assert.equal(counters.deaths, 0)
   await waitUntil(() => listOpenFds(kid).length <= baseline.descriptors, 'descriptors to be closed')
-  for (const [who, pid, max] of [
-    ['parent', server.pid, maxParentGrowthKiB],
-    ['kid', kid, maxKidGrowthKiB],
+  for (const [who, pid] of [
+    ['parent', server.pid],
+    ['kid', kid],
   ] as const) {
     const [before, after] = [baseline[who], residentKiB(pid)]
-    assert.ok(after < before + max, `${who}: ${before} KiB after half of them, then ${after}`)
+    assert.ok(
+      after < before + maxGrowthKiB,
+      `${who}: ${before} KiB after half of them, then ${after}`,
+    )
   }
 }
 
