@@ -58,10 +58,10 @@ const commands = {
     const kept = []
     for (;;) kept.push(new Array(100_000).fill(kept.length))
   },
-  /** Allocates memory outside the V8 heap until the kernel's OOM killer strikes. */
+  /** Allocates 1 GB outside the V8 heap. Bounded, in case no cgroup limit stops it first. */
   hog: () => {
     const kept = []
-    for (;;) kept.push(Buffer.alloc(10_000_000, 1))
+    while (kept.length < 100) kept.push(Buffer.alloc(10_000_000, 1))
   },
   /** Kills all sibling kids every 100 ms, for the given milliseconds. */
   murder: async (ms) => {
