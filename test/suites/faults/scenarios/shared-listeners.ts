@@ -113,6 +113,8 @@ export const sharedListenerRows: readonly Row[] = [
       const server = await testBed.serve({
         ...scriptedKidOptions(testBed, ['say idle 1; steal']),
         kids: 3,
+        // The thief ignores `leave`. Unless it misses an order first, only this timeout ends it.
+        stopTimeout: 5_000,
       })
       const { kids } = await server.status()
       const thief = kids.find(({ number }) => number === 1)?.pid
