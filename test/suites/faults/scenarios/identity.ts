@@ -49,6 +49,8 @@ export const identityRows: readonly Row[] = [
         ...foreignKidOptions('python3', 'holds-its-pipes.py'),
         kids: 2,
         user: 'nobody',
+        // That kid ignores `leave`. Unless it misses an order first, only this timeout ends it.
+        stopTimeout: 5_000,
       })
       await server.logged(/^held$/, 2)
       for (let i = 0; i < 5; i++) assert.equal(await server.client().ended, 'ok')
