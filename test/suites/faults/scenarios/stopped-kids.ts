@@ -98,13 +98,14 @@ export const stoppedKidRows: readonly Row[] = [
         testBed.figures[`four clients when kids were stopped, ${part}`] = elapsedMs
         const { counters } = await server.status()
         assert.equal(counters.lost, 0)
+        // A kid that got no order is still stopped, and would hold its parent until stopTimeout.
+        for (const pid of stoppedKids) if (isAlive(pid)) await signal(pid, 'SIGCONT')
         if (kills === undefined) return
         assert.deepEqual(counters.kills, kills)
         const killTimes = server.events('kill').map(({ at }) => at)
         const spreadMs =
           Math.max(0, ...killTimes) - Math.min(...killTimes, Number.POSITIVE_INFINITY)
         assert.ok(spreadMs < 2_000, `they time out together, not one after another: ${spreadMs} ms`)
-        for (const pid of stoppedKids) if (isAlive(pid)) await signal(pid, 'SIGCONT')
       },
     }),
   ),
