@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import { fetchBody } from '../../support/clients/http.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
-import { childPids, waitUntil } from '../../support/harness/processes.js'
+import { childPids, letTimePass, waitUntil } from '../../support/harness/processes.js'
 import { CliRun, fixture, runForStdout, startServer } from '../../support/harness/run.js'
 
 const app = fixture('listening/shuts-down.js')
@@ -44,6 +44,8 @@ for (const flags of [[], ['--reload-step', '0']]) {
     const client = run.client()
     client.send('POST /600000 HTTP/1.1\r\nHost: localhost\r\n\r\n')
     await client.waitFor(/begun/)
+    // For 2 s a request counts as traffic, and the reload's check may or may not include it.
+    await letTimePass(2_500)
     const [oldKid] = childPids(run.pid)
     const reload = new CliRun(t, ['reload', '--pid', `${run.pid}`], options)
     await waitUntil(() => reload.stderr.includes('--leave-timeout'), 'the notice')
