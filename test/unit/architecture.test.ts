@@ -521,6 +521,35 @@ t.test('architecture: no signals by pid, and no signal handlers in C', async (t)
   }
 })
 
+/** The calls of a method `kill`, except that of the global `process`, each with its function. */
+function listKillCalls(files: SourceFiles): string[] {
+  const calls: string[] = []
+  for (const [path, text] of files) {
+    if (!path.endsWith('.ts') || !text.includes('.kill')) continue
+    const visit = (node: ts.Node, owner: string): void => {
+      if (ts.isCallExpression(node) && ts.isPropertyAccessExpression(node.expression)) {
+        const { expression: receiver, name } = node.expression
+        const isGlobal = ts.isIdentifier(receiver) && receiver.text === 'process'
+        if (name.text === 'kill' && !isGlobal) calls.push(`${path} ${owner}`.trim())
+      }
+      const name = ts.isFunctionDeclaration(node) ? node.name?.text : undefined
+      ts.forEachChild(node, (child) => visit(child, name ?? owner))
+    }
+    visit(parse(path, text), '')
+  }
+  return calls
+}
+
+t.test("architecture: only signalProcess calls a child's kill, which needs a pid", async (t) => {
+  t.strictSame(listKillCalls(readSource()), ['system/processes/start-process.ts signalProcess'])
+  const samples = new Map([
+    ['optional.ts', 'function stop() { child?.kill() }'],
+    ['worker.ts', 'worker.process.kill()'],
+    ['own.ts', 'process.kill(0)'],
+  ])
+  t.strictSame(listKillCalls(samples), ['optional.ts stop', 'worker.ts'])
+})
+
 t.test('architecture: the map in design.md has the folders of src, in import order', async (t) => {
   const page = readFileSync(new URL('../../docs/dev/design.md', import.meta.url), 'utf8')
   const [, map = ''] = /^```text\nsrc\/\n(.*?)^```$/ms.exec(page) ?? []

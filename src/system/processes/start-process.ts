@@ -14,7 +14,8 @@ import { spawnKeepingFlags } from './shared-flags.js'
  *   unhandled `error` crashes this process.
  * - On EMFILE the child has no `stdio`, and the pipes that Node.js created for it leak. So open
  *   them yourself and pass descriptors.
- * - Until a failed spawn is reported, `kill` signals this process and its whole group.
+ * - Until a failed spawn is reported, `kill` uses an uninitialised pid. That may be any process or
+ *   group, or -1 for all. So only `signalProcess` calls it.
  */
 
 /**

@@ -230,9 +230,9 @@ class HerdBuilder {
     // A real server reaps its own kids, so send it SIGTERM first. The lab's own processes have
     // nothing to clean up.
     const isGraceful = strategyByName(this.#strategy).kind === 'server'
-    for (const child of this.#processes) child.kill(isGraceful ? 'SIGTERM' : 'SIGKILL')
+    for (const child of this.#processes) child.sendSignal(isGraceful ? 'SIGTERM' : 'SIGKILL')
     const killTimer = setTimeout(() => {
-      for (const child of this.#processes) child.kill('SIGKILL')
+      for (const child of this.#processes) child.sendSignal('SIGKILL')
     }, herdTimeoutMs / 6)
     await Promise.all(this.#processes.map(({ reaped }) => reaped))
     clearTimeout(killTimer)

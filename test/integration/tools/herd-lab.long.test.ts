@@ -168,3 +168,27 @@ test('herd benchmark: on SIGKILL, its kids and its load client die with it', asy
   await waitUntil(() => !pids.some(isAlive), 'all to end', defaultTimeoutMs)
   t.strictSame(survivingPids(run.pid), [])
 })
+
+/**
+ * Fails the third spawn and throws in the fourth, so that the lab stops before Node.js has reported
+ * the failure. A `kill()` of the failed child is only printed.
+ */
+const failingSpawn = `
+  const { prototype } = require('node:child_process').ChildProcess
+  const { spawn } = prototype
+  let count = 0
+  prototype.spawn = function (options) {
+    if (++count < 3) return spawn.call(this, options)
+    if (count > 3) throw new Error('spawned no more')
+    this.kill = () => console.error('killed without a pid')
+    return spawn.call(this, { ...options, file: '/nonexistent' })
+  }`
+
+test('herd benchmark: a process that could not be spawned is not signalled', async (t) => {
+  const preload = join(t.testdir({ 'fails.cjs': failingSpawn }), 'fails.cjs')
+  const args = ['herd', '--strategies', 'reuseport', '--shapes', 'saturate', '--kids', '4']
+  const run = new CliRun(t, args, { flags: ['-r', preload], cwd: shortTempDirectory(t) })
+  t.not(await run.end(t, timeoutMs), 0)
+  t.match(run.stderr, 'spawned no more')
+  t.notMatch(run.stderr, 'killed without a pid')
+})

@@ -8,6 +8,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import pTimeout from 'p-timeout'
 import { InternalError } from '../../../common/errors.js'
 import { distFilePath } from '../../../common/package.js'
+import { signalProcess } from '../../../system/processes/start-process.js'
 import { connectionTimeoutMs, type LabLoad, type LabLoadResult } from './lab-load.js'
 
 /** The load client has exited or timed out, so no further measurement is possible. */
@@ -65,9 +66,7 @@ export class RpcProcess {
   /** Kills the client and resolves when it has been reaped. */
   async stop(): Promise<void> {
     if (this.#process.exitCode !== null || this.#process.signalCode !== null) return
-    const exitPromise = once(this.#process, 'exit')
-    this.#process.kill('SIGKILL')
-    await exitPromise
+    if (signalProcess(this.#process, 'SIGKILL')) await once(this.#process, 'exit')
   }
 }
 

@@ -5,6 +5,7 @@
 
 import cluster from 'node:cluster'
 import { createServer } from 'node:net'
+import { signalProcess } from '../../../system/processes/start-process.js'
 
 const [strategy, kids, port] = process.argv.slice(2)
 cluster.schedulingPolicy = strategy === 'cluster-rr' ? cluster.SCHED_RR : cluster.SCHED_NONE
@@ -16,11 +17,11 @@ if (cluster.isPrimary) {
     runningCount--
     // A measurement is invalid with a kid missing, so kill them all.
     process.exitCode = 1
-    for (const kid of kidProcesses) kid.process.kill('SIGKILL')
+    for (const kid of kidProcesses) signalProcess(kid.process, 'SIGKILL')
     if (runningCount === 0) process.exit()
   })
   process.on('SIGTERM', () => {
-    for (const kid of kidProcesses) kid.process.kill('SIGKILL')
+    for (const kid of kidProcesses) signalProcess(kid.process, 'SIGKILL')
   })
 } else {
   const { default: handle, setup } = await import('./lab-handler.js')

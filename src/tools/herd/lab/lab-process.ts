@@ -11,7 +11,7 @@ import {
   launchArguments,
   launchEnvironment,
 } from '../../../system/processes/launcher.js'
-import { startProcess } from '../../../system/processes/start-process.js'
+import { signalProcess, startProcess } from '../../../system/processes/start-process.js'
 
 /** How many characters to keep from the end of a process's stderr. */
 const maxStderrChars = 2_000
@@ -85,8 +85,8 @@ export class LabProcess {
     throw error
   }
 
-  kill(signal: NodeJS.Signals): void {
-    if (!this.#hasExited) this.#process.kill(signal)
+  sendSignal(signal: NodeJS.Signals): void {
+    signalProcess(this.#process, signal)
   }
 }
 

@@ -5,6 +5,7 @@ import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { setPriority } from 'node:os'
+import { signalProcess } from '../../../../src/system/processes/start-process.js'
 import { isAlive, letTimePass, signal } from '../../../support/harness/processes.js'
 import type { Row, RunnableRow } from '../row.js'
 import { skipReload } from '../skip-reasons.js'
@@ -130,7 +131,7 @@ export const stoppedKidRows: readonly Row[] = [
           'for (;;) {}',
         ]
         const busyProcess = spawn(spinCommand[0] as string, spinCommand.slice(1))
-        testBed.finally(() => busyProcess.kill('SIGKILL'))
+        testBed.finally(() => signalProcess(busyProcess, 'SIGKILL'))
         await once(busyProcess, 'spawn')
         execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', lastCpu(), `${kid}`])
         // From now on the kid gets about 1 % of this CPU.
@@ -148,7 +149,7 @@ export const stoppedKidRows: readonly Row[] = [
           const sinceOrderMs = at - Number(order?.at)
           assert.ok(sinceOrderMs > 5 * 200, `killed after ${sinceOrderMs} ms`)
         }
-        busyProcess.kill('SIGKILL')
+        signalProcess(busyProcess, 'SIGKILL')
         if (isAlive(kid)) setNice(kid, 0)
       },
     }),

@@ -5,6 +5,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
+import { signalProcess } from '../../../../src/system/processes/start-process.js'
 import { findUnreaped } from '../../../support/harness/final-checks.js'
 import {
   isAlive,
@@ -60,7 +61,8 @@ async function spawnWithPid(pid: number): Promise<ChildProcess | undefined> {
     writeFileSync('/proc/sys/kernel/ns_last_pid', String(pid - 1))
     const canary = spawn('sleep', ['60'], { stdio: 'ignore' })
     if (canary.pid === pid) return canary
-    canary.kill('SIGKILL')
+    signalProcess(canary, 'SIGKILL')
+    // Rejects if the spawn has failed.
     await once(canary, 'exit')
   }
   return undefined
@@ -106,13 +108,13 @@ export const strayProcessRows: readonly Row[] = [
     fault: 'the pid of a dead kid is reused before its kill timer fires',
     inject: 'ns_last_pid: a kid with connectionTimeout dies, a process of ours gets its pid',
     needs: ['root', 'next pid'],
-    // Setting ns_last_pid gives recently used pids to any process on the machine.
+    // Setting ns_last_pid gives recently used pids to the processes of other rows.
     exclusive: true,
     async run(testBed) {
       const server = await testBed.serve({ kids: 2, connectionTimeout: 1_500, stopTimeout: 500 })
       let canary: ChildProcess | undefined
       let startedAt = 0
-      // On a busy machine, another process may take the pid first.
+      // A kid or a thread may take the pid first.
       for (let tries = 1; canary === undefined; tries++) {
         assert.ok(tries <= 5, 'other processes keep taking the pid')
         const client = server.client('hold 60000')
@@ -125,7 +127,7 @@ export const strayProcessRows: readonly Row[] = [
         await server.waitForEvent('idle', () => true, 2 + tries)
         canary = await spawnWithPid(pid)
       }
-      testBed.finally(() => canary.kill('SIGKILL'))
+      testBed.finally(() => signalProcess(canary, 'SIGKILL'))
       await letTimePass(Math.max(0, startedAt + 2_500 - performance.now()))
       await server.stop(false)
       assert.equal(

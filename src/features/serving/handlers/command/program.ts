@@ -39,7 +39,7 @@ type ProgramCommand = string | readonly string[]
 /** A running program, including the rest of its process group. */
 interface RunningProgram {
   readonly exited: Promise<void>
-  kill(): void
+  killGroup(): void
 }
 
 /**
@@ -52,7 +52,7 @@ export function prepareProgram(command: ProgramCommand): KidService {
   // Kill the programs however the kid exits. Only SIGKILL skips this handler, and then Linux sends
   // them the parent death signal.
   process.once('exit', () => {
-    for (const program of runningPrograms) program.kill()
+    for (const program of runningPrograms) program.killGroup()
   })
   return {
     serve: createProgramConnectionServer(command, runningPrograms),
@@ -136,7 +136,7 @@ function createProgramConnectionServer(
           connectionOutcome = 'failed'
           logStartFailure(firstLineOfError(error))
         })
-        const program = { exited: endPromise, kill: killGroup }
+        const program = { exited: endPromise, killGroup }
         runningPrograms.add(program)
         const socketClosed = closeSocket(endPromise)
         void endPromise.then(async () => {

@@ -10,6 +10,7 @@ import type { KidProcess } from '../../../../../kid/lifecycle/kid-process.js'
 import { describePendingCount } from '../../../../../kid/lifecycle/unfinished-work.js'
 import type { KidListener } from '../../../../../kid/runtime/handler/handler.js'
 import { close, setNonBlocking } from '../../../../../system/descriptors.js'
+import { signalProcess } from '../../../../../system/processes/start-process.js'
 import { ConnectionSocket } from '../../../sockets/connection-socket.js'
 import { socketNameOf, socketPathOf, type WorkerExit, type WorkerPlan } from '../protocol.js'
 import {
@@ -109,7 +110,8 @@ export class UnitPrimary extends UnitMember {
     this.kid.beforeShutdownSignal = (hasHandler) => this.#stopWorkers(hasHandler)
     process.on('exit', () => {
       // A worker that is still starting would crash with EPIPE, and hide the real error in the log.
-      for (const [worker, { isAttached }] of this.#workers) if (!isAttached) worker.kill('SIGKILL')
+      for (const [worker, { isAttached }] of this.#workers)
+        if (!isAttached) signalProcess(worker.process, 'SIGKILL')
     })
     this.servedListeners = this.inheritedListeners
       .filter(this.#isListenerServed)
