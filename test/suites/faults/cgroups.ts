@@ -1,6 +1,7 @@
 /** Imposes real kernel limits on single processes with cgroups v1. Requires root. */
 
 import { accessSync, constants, existsSync, mkdirSync, rmdirSync, writeFileSync } from 'node:fs'
+import { basename } from 'node:path'
 import { cgroupDirectories } from '../../../src/system/processes/cgroups.js'
 import type { TestBed } from './test-bed.js'
 
@@ -22,16 +23,12 @@ export function canCreateCgroups(controller: 'memory' | 'pids'): boolean {
 }
 
 /**
- * Moves a process into a new cgroup with a limit such as `pids.max=1`, and returns a function that
- * changes the limit. The cgroup is removed after the row.
+ * Creates a cgroup with a limit such as `pids.max=1`. A process joins it when its pid is written to
+ * `procsPath`. The cgroup is removed after the row.
  */
-export function limitWithCgroup(
-  testBed: TestBed,
-  pid: number,
-  controller: 'memory' | 'pids',
-  limit: string,
-): (limit: string) => void {
-  const path = `${ownCgroup(controller)}/preforkd-fault-${pid}`
+export function createCgroup(testBed: TestBed, controller: 'memory' | 'pids', limit: string) {
+  // Not named after a pid, which a run in another PID namespace may have too.
+  const path = `${ownCgroup(controller)}/${basename(testBed.directory)}`
   mkdirSync(path)
   testBed.afterProcessesExit(() => rmdirSync(path))
   const setLimit = (limit: string) => {
@@ -39,6 +36,17 @@ export function limitWithCgroup(
     writeFileSync(`${path}/${name}`, value)
   }
   setLimit(limit)
-  writeFileSync(`${path}/cgroup.procs`, String(pid))
+  return { procsPath: `${path}/cgroup.procs`, setLimit }
+}
+
+/** Moves a process into a new cgroup, and returns a function that changes the limit. */
+export function limitWithCgroup(
+  testBed: TestBed,
+  pid: number,
+  controller: 'memory' | 'pids',
+  limit: string,
+): (limit: string) => void {
+  const { procsPath, setLimit } = createCgroup(testBed, controller, limit)
+  writeFileSync(procsPath, String(pid))
   return setLimit
 }

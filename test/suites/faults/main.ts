@@ -3,7 +3,9 @@
  * Exits with 1 if any failed.
  */
 
+import { spawnSync } from 'node:child_process'
 import { parseArgs } from 'node:util'
+import { confineIfRoot } from '../../support/runner/pid-namespace.mjs'
 import { type Column, columns } from './columns.js'
 import { writeResult } from './results.js'
 import { type RunnableRow, rowTitle, skipReason } from './row.js'
@@ -41,6 +43,13 @@ if (values.help) {
   process.exit(0)
 }
 
+const ownCommand = [process.execPath, ...process.execArgv, ...process.argv.slice(1)]
+const confinedCommand = confineIfRoot(ownCommand)
+if (confinedCommand !== ownCommand) {
+  const [program = '', ...programArgs] = confinedCommand
+  process.exit(spawnSync(program, programArgs, { stdio: 'inherit' }).status ?? 1)
+}
+
 /** Whether a number is in a list of ranges such as `1,5,20-30`. */
 function isInRanges(ranges: string, number: number): boolean {
   return ranges.split(',').some((range) => {
@@ -74,6 +83,8 @@ interface Cell {
 async function runRepeatedly({ row, column }: Cell): Promise<void> {
   const repeatCount = Math.min(repeats, row.repeats ?? repeats)
   const title = rowTitle(row, column)
+  // If a cell takes the run down, the output still names it.
+  console.log(`started ${title}`)
   const startedAt = performance.now()
   for (let repeat = 0; repeat < repeatCount; repeat++) {
     const result = await runRow(row, deriveSeed(seed, row.number, repeat), column, seconds)

@@ -1,10 +1,11 @@
 /** The system requirements that rows can declare, and the checks for them. */
 
 import { spawnSync } from 'node:child_process'
-import { accessSync, constants, readlinkSync } from 'node:fs'
+import { accessSync, constants } from 'node:fs'
 import { release } from 'node:os'
 import { noOtherUser } from '../../integration/process/another-user.js'
 import { findProgram } from '../../support/harness/peers.js'
+import { isUnconfinedRoot } from '../../support/runner/pid-namespace.mjs'
 import { canCreateCgroups } from './cgroups.js'
 
 const requirementChecks = {
@@ -17,8 +18,6 @@ const requirementChecks = {
   python3: () => findProgram('python3') !== undefined,
   setpriv: () => findProgram('setpriv') !== undefined,
   'memory groups': () => canCreateCgroups('memory'),
-  /** The kernel's log names a killed process by its pid in the initial namespace. */
-  'host pids': () => readlinkSync('/proc/self/ns/pid') === 'pid:[4026531836]',
   'process groups': () => canCreateCgroups('pids'),
   /** Since Linux 6.16, sockets can refuse file descriptors (SO_PASSRIGHTS). */
   'guarded pipes': () => {
@@ -37,8 +36,12 @@ export type Requirement = keyof typeof requirementChecks
 
 const cache = new Map<Requirement, boolean>()
 
+const rootRequirements: readonly Requirement[] = ['root', 'kids of another user']
+
 /** Returns the requirements that this machine does not meet. */
 export function missingRequirements(needs: readonly Requirement[] = []): string[] {
+  if (needs.some((need) => rootRequirements.includes(need)) && isUnconfinedRoot())
+    return ['a PID namespace']
   return needs.filter((need) => {
     if (!cache.has(need)) cache.set(need, requirementChecks[need]())
     return cache.get(need) === false

@@ -3,7 +3,7 @@
  * its package to `.ci/run`.
  */
 
-const faultFacilities = '(memory groups|process groups|guarded pipes|next pid|host pids)'
+const faultFacilities = '(memory groups|process groups|guarded pipes|next pid)'
 
 const allowedSkips = [
   // Input that is not part of the project.
@@ -20,6 +20,7 @@ const allowedSkips = [
   /^makes no control group: /,
   /^no network (namespaces|of its own):/,
   /^needs unshare(, as root)?$/,
+  /^without a PID namespace$/,
   /^needs an environment without a seccomp filter$/,
   /^cannot run as nobody in a \/proc with hidepid$/,
   /^gVisor does not run here:/,

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 import { fileStartComment } from './file-times.mjs'
+import { confineIfRoot } from './pid-namespace.mjs'
 import { writeChangedFiles } from './write-changed.mjs'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
@@ -155,7 +156,7 @@ export function commandFor(program) {
   const unsetFlags = ['NODE_OPTIONS', 'NODE_EXTRA_CA_CERTS'].flatMap((name) => ['-u', name])
   const { TEST_NODE_OPTIONS } = process.env
   const variables = TEST_NODE_OPTIONS ? [`NODE_OPTIONS=${TEST_NODE_OPTIONS}`] : []
-  return [
+  const command = [
     'env',
     ...unsetFlags,
     ...variables,
@@ -163,4 +164,5 @@ export function commandFor(program) {
     join(root, 'test/support/runner/start.mjs'),
     program,
   ]
+  return program.includes('suites/faults/quick.') ? confineIfRoot(command) : command
 }

@@ -16,6 +16,7 @@ const root = fileURLToPath(new URL('../../..', import.meta.url))
 const allowedRootChecks: Readonly<Record<string, string>> = {
   'support/runner/start.mjs': 'root has no use for XDG_RUNTIME_DIR',
   'support/runner/posix.mjs': 'an ordinary user needs a user namespace to hide /proc',
+  'support/runner/pid-namespace.mjs': 'only root needs to be confined',
   'suites/faults/requirements.ts': 'it decides which fault rows are skipped',
   'integration/admin/page.long.test.ts': 'Chromium needs a flag as root',
   'unit/features/monitoring/logs/log-file.test.ts':

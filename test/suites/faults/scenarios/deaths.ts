@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { isAlive, signal, waitUntil, withTimeout } from '../../../support/harness/processes.js'
-import { limitWithCgroup } from '../cgroups.js'
+import { createCgroup } from '../cgroups.js'
 import { slowStartOptions } from '../concurrent-change.js'
 import { hostileKidOptions, scriptedKidOptions } from '../kids.js'
 import type { Row } from '../row.js'
@@ -175,13 +175,13 @@ export const deathRows: readonly Row[] = [
     group: 'A',
     part: 'OOM killer',
     fault: 'a kid runs out of memory',
-    inject: 'a 200 MB cgroup per kid, and a handler that allocates more',
-    needs: ['root', 'memory groups', 'host pids'],
+    inject: 'a 400 MB cgroup for the server, and a handler that allocates more',
+    needs: ['root', 'memory groups'],
     async run(testBed) {
-      const server = await testBed.serve({ kids: 2 })
-      for (const pid of server.kids) {
-        limitWithCgroup(testBed, pid, 'memory', 'memory.limit_in_bytes=200000000')
-      }
+      // In a PID namespace, the parent sees only the OOM kills of its own cgroup.
+      const { procsPath } = createCgroup(testBed, 'memory', 'memory.limit_in_bytes=400000000')
+      const prefix = ['sh', '-c', `echo $$ >'${procsPath}' && exec "$@"`, 'sh']
+      const server = await testBed.serve({ kids: 2 }, { prefix })
       assert.notEqual(await server.client('hog').ended, 'ok')
       await server.logged(/^kid \d+ ended by SIGKILL from the kernel: memory ran out/)
       assert.deepEqual(
