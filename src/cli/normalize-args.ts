@@ -22,8 +22,11 @@ export interface ExpandedCommand {
   readonly appAndArgs: readonly string[]
 }
 
-/** Gets the words from the app on. Returns undefined to leave them as they are. */
-type ExpandCommand = (words: readonly string[]) => ExpandedCommand | undefined
+/** Gets the words from the app on, and the flags before them. Returns undefined to change nothing. */
+type ExpandCommand = (
+  words: readonly string[],
+  precedingArgs: readonly string[],
+) => ExpandedCommand | undefined
 
 /**
  * Returns the arguments in canonical form. Throws UsageError for an argument that is not a file and
@@ -153,7 +156,7 @@ function normalizeFlags(argv: readonly string[], cwd: string, expand: ExpandComm
     // The rest is the app and its own arguments.
     if (!arg.startsWith('-')) {
       const rest = argv.slice(index)
-      const command = expand(rest)
+      const command = expand(rest, words)
       if (command === undefined) return [...words, ...rest]
       return [
         ...words,
@@ -173,7 +176,10 @@ function normalizeFlags(argv: readonly string[], cwd: string, expand: ExpandComm
     else if (value === 'optional' && (next === undefined || next.startsWith('-'))) words.push(word)
     else if (next === undefined || valueKinds.has(next)) {
       throw new UsageError(`${arg} requires a value`)
-    } else if (value === 'optional' && (isAppEntry(next, cwd) || expand(argv.slice(index + 1))))
+    } else if (
+      value === 'optional' &&
+      (isAppEntry(next, cwd) || expand(argv.slice(index + 1), words))
+    )
       words.push(`${word}=on`)
     else {
       words.push(word, next)

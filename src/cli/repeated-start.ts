@@ -5,14 +5,19 @@ import { relative, resolve } from 'node:path'
 import { isSameFile } from '../common/directory.js'
 import { PreforkdError } from '../common/errors.js'
 import type { OptionName } from '../options/registry.js'
-import type { ServeTarget } from '../options/serve-target.js'
 import type { EnvFile } from '../parent/kids/spawn/env-files.js'
 import type { StartIdentity } from '../parent/server/server-view.js'
 import type { Configuration } from './configuration.js'
 import type { FoundServer } from './ctl/discovery.js'
+import { parseFlags } from './flags.js'
+import type { ServerFlags } from './server-flags.js'
+import type { TypedCommand } from './typed-command.js'
 
 /** A blocked server must not delay every start for long. */
 export const statusTimeoutMs = 3_000
+
+/** Any equal hash is a match, because a server of an earlier release has only some of them. */
+const hashNames = ['hash', 'namedHash', 'commandHash'] as const
 
 /**
  * Equal for two starts with the same file, flags, `PREFORKD_*` variables and PORT. Of the file's
@@ -23,14 +28,21 @@ export function computeStartIdentity(
   configuration: Configuration,
   directory: string,
   flagEnvFiles: readonly EnvFile[] = [],
+  command?: Pick<TypedCommand, 'precedingArgs' | 'words'>,
 ): StartIdentity {
   const { explicitOptions, options, origins, file, env, envFiles } = configuration
-  const typedOptions = Object.entries(explicitOptions)
-    .filter(([name]) => ['flag', 'environment'].includes(origins.get(name as OptionName) ?? ''))
-    // The order of `localeCompare`, which other releases use. Its collator takes 25 ms to load.
-    .sort(([one], [other]) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1))
+  const optionsFrom = (...sources: string[]) =>
+    Object.entries(explicitOptions).filter(([name]) =>
+      sources.includes(origins.get(name as OptionName) ?? ''),
+    )
   const port = explicitOptions.env?.PORT ?? env.PORT
-  const computeHash = (envPaths: readonly string[], serves?: ServeTarget): string => {
+  const computeHash = (
+    envPaths: readonly string[],
+    typedOptions: [name: string, value: unknown][],
+    serves?: unknown,
+  ): string => {
+    // The order of `localeCompare`, which other releases use. Its collator takes 25 ms to load.
+    typedOptions.sort(([one], [other]) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1))
     const parts = [file, envPaths, typedOptions, port, options.name, serves, explicitOptions.listen]
     // The same directory may be reached through a symlink or not.
     const text = JSON.stringify(parts, (_, value) =>
@@ -38,11 +50,18 @@ export function computeStartIdentity(
     )
     return createHash('sha256').update(text).digest('hex')
   }
-  const hash = computeHash(envFiles, options.serves)
+  const toPaths = (files: readonly EnvFile[]) => files.map(({ name }) => resolve(directory, name))
+  const typedOptions = optionsFrom('flag', 'environment')
+  const hash = computeHash(envFiles, typedOptions, options.serves)
   if (options.name === undefined) return { directory, hash }
   // An app on the command line is among `typedOptions`.
-  const namedHash = computeHash(flagEnvFiles.map(({ name }) => resolve(directory, name)))
-  return { directory, hash, namedHash }
+  const namedHash = computeHash(toPaths(flagEnvFiles), typedOptions)
+  if (command === undefined) return { directory, hash, namedHash }
+  // Some flags of a script become our options, such as --env-file and --watch. They must not count.
+  const ownFlags = parseFlags(command.precedingArgs) as ServerFlags
+  const ownOptions = [...ownFlags.optionTexts, ...optionsFrom('environment')]
+  const commandHash = computeHash(toPaths(ownFlags.envFiles), ownOptions, command.words)
+  return { directory, hash, namedHash, commandHash }
 }
 
 /**
@@ -66,16 +85,13 @@ export async function describeRunningInstance(
 }
 
 /** Whether the server was started in this way, and is not in the `stopDelay` of a stop. */
-async function isLastingCopy(
-  { controlClient }: FoundServer,
-  { directory, hash, namedHash }: StartIdentity,
-) {
+async function isLastingCopy({ controlClient }: FoundServer, own: StartIdentity) {
   try {
     const { start } = await controlClient.get<{ start?: StartIdentity }>('/configuration')
     return (
       start !== undefined &&
-      (start.hash === hash || (namedHash !== undefined && start.namedHash === namedHash)) &&
-      (start.directory === directory || isSameFile(start.directory, directory)) &&
+      hashNames.some((name) => own[name] !== undefined && start[name] === own[name]) &&
+      (start.directory === own.directory || isSameFile(start.directory, own.directory)) &&
       !(await controlClient.isStopping())
     )
   } catch (error) {

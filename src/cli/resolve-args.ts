@@ -37,10 +37,10 @@ export async function resolveArgs(argv: readonly string[], cwd: string): Promise
   if (start !== undefined) return start
   const callerEnv = { ...process.env }
   let typedCommand: TypedCommand | undefined
-  const args = normalizeArgs(argv, cwd, (words) => {
+  const args = normalizeArgs(argv, cwd, (words, precedingArgs) => {
     const app = expandTypedCommand(words, cwd)
     Object.assign(process.env, app?.env)
-    typedCommand = app && new TypedCommand(words, cwd, app, callerEnv)
+    typedCommand = app && new TypedCommand(precedingArgs, words, cwd, app, callerEnv)
     return app
   })
   const note = args[0] === 'ctl' ? describeDifferenceFromPm2(argv[0]) : undefined

@@ -48,7 +48,8 @@ export async function runServer(
   ): Promise<Configuration> => {
     const currentFlags = typedCommand?.refreshFlags(flags, trust) ?? flags
     const read = await readConfiguration(currentFlags, env, cwd, previousFile, trust)
-    const configuration = { ...read, start: computeStartIdentity(read, cwd, flags.envFiles) }
+    const start = computeStartIdentity(read, cwd, flags.envFiles, typedCommand)
+    const configuration = { ...read, start }
     const { explicitOptions, env: known } = configuration
     if (explicitOptions.listen !== undefined) return configuration
     if (explicitOptions.app === undefined) {

@@ -24,19 +24,24 @@ export class TypedCommand implements CommandVariables {
   warnings: readonly string[] = []
   /** The environment before the command added its variables. A new parent adds them anew. */
   readonly callerEnv: NodeJS.ProcessEnv
-  readonly #commandWords: readonly string[]
+  /** The command as it was typed. */
+  readonly words: readonly string[]
+  /** The normalized flags before the command, so without those that its script adds. */
+  readonly precedingArgs: readonly string[]
   readonly #cwd: string
   #commandApp: CommandApp
 
-  /** `commandApp` is what `commandWords` stood for at startup. */
+  /** `commandApp` is what `words` stood for at startup. */
   constructor(
-    commandWords: readonly string[],
+    precedingArgs: readonly string[],
+    words: readonly string[],
     cwd: string,
     commandApp: CommandApp,
     callerEnv: NodeJS.ProcessEnv,
   ) {
     this.callerEnv = callerEnv
-    this.#commandWords = commandWords
+    this.precedingArgs = precedingArgs
+    this.words = words
     this.#cwd = cwd
     this.#commandApp = commandApp
   }
@@ -78,7 +83,7 @@ export class TypedCommand implements CommandVariables {
 
   #expandForUpgrade(): CommandApp | undefined {
     try {
-      return expandCommand(this.#commandWords, this.#cwd)
+      return expandCommand(this.words, this.#cwd)
     } catch {
       // The new parent reports that.
       return undefined
@@ -87,11 +92,11 @@ export class TypedCommand implements CommandVariables {
 
   /** Returns the warnings. */
   #resolveCommand(): string[] {
-    const typed = this.#commandWords.join(' ')
+    const typed = this.words.join(' ')
     const fallback = `the reload runs ${this.#commandApp.appAndArgs[0]}, as before`
     let commandApp: CommandApp | undefined
     try {
-      commandApp = expandCommand(this.#commandWords, this.#cwd)
+      commandApp = expandCommand(this.words, this.#cwd)
     } catch (error) {
       if (!(error instanceof UsageError)) throw error
       return [`${fallback}, but a restart would fail: ${firstLineOfError(error)}`]

@@ -74,4 +74,6 @@ export interface StartIdentity {
   readonly hash: string
   /** For a named server: without the file's app, arguments and env files. Not sent up to 0.7.0. */
   readonly namedHash?: string
+  /** The same, with a command such as `npm start` in place of what it runs. Not up to 0.10.0. */
+  readonly commandHash?: string
 }

@@ -138,3 +138,20 @@ test('startup: repeats a command that has succeeded only after a retry', async (
     })
   }
 })
+
+test('--daemon --name: `npm start` is the same start after its script has changed', async (t) => {
+  const account = new Account(t, { 'job.js': jobSource, 'new.js': jobSource, '.env': '' })
+  const setScript = (start: string) => account.write('package.json', { scripts: { start } })
+  const flags = ['-d', '--name', 'queue', '--listen', 'off']
+  setScript('node job.js')
+  const pid = pidIn(await account.output([...flags, 'npm', 'start']))
+  setScript('node --enable-source-maps --env-file=.env new.js --verbose')
+  t.match(await account.run(['--listen', 'off', '-n', 'queue', '-d', 'npm', 'start']), {
+    exit: 0,
+    stderr: `already running: queue (pid ${pid})`,
+  })
+  for (const other of ['npm start -- mail', '--no-deprecation npm start'])
+    t.match(await account.output([...flags, ...other.split(' ')]), /^queue: ready/, other)
+  await account.output(['kill'])
+  await account.waitUntilEmpty()
+})
