@@ -130,6 +130,7 @@ function describeMissedDeadline(state: State, kid: Kid, now: number): string {
     open === 0
       ? 'with its own shutdown code pending'
       : `in step "finish requests" with ${pluralize(open, 'connection')}`
+  if (kid.isMemoryNeeded) return `${missed}, ${pending} (memory is short)`
   const isStop = shutdown.stopBy <= now && !shutdown.isOnlyHandover
   if (!isStop && blocksClientsInDrain(state.settings)) return `${missed}, ${pending}`
   return `${missed}, ${pending} (${isStop ? 'stopTimeout' : 'leaveTimeout'} gives more time)`

@@ -15,7 +15,7 @@ import type { Kid } from './kids/kid-record.js'
 import { getKidState, isExiting } from './kids/kid-states.js'
 import { markForReplacement } from './kids/recycling.js'
 import { onKidSuspended } from './kids/suspended-kids.js'
-import { killKid, markDraining, quitOldestDrainingKid, removeDeadKid } from './kids/termination.js'
+import { endOldestDrain, killKid, markDraining, removeDeadKid } from './kids/termination.js'
 import {
   onListenerNarrowed,
   onListenerOpened,
@@ -116,7 +116,7 @@ const eventHandlers: {
   taskLimit({ state }, { kidsThatFit = Number.POSITIVE_INFINITY }) {
     state.pool.kidsThatFitTasks = kidsThatFit
   },
-  noMemoryForKid: quitOldestDrainingKid,
+  noMemoryForKid: endOldestDrain,
   recycle(step, { kid: number, reason = 'asked', urgency }) {
     const { state } = step
     const kid = state.kids.get(number)

@@ -236,6 +236,10 @@ export function newKid(
     deadline: now + (takesOrders ? readyTimeout : assumeUpAfterMs),
     /** The kill reason to use if `deadline` passes. */
     deadlineReason: 'ready timeout' as KillReason,
+    /** Whether the kid runs an app. After a reload, the current settings may not apply to it. */
+    runsApp: settings.mayHavePendingWork,
+    /** A memory shortage has set `deadline`, so no option or queue extends it. */
+    isMemoryNeeded: false,
     /** The kid missed `readyTimeout` and was sent `leave` before being killed. */
     wasAskedToExit: false,
     /**

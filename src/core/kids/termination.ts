@@ -23,6 +23,9 @@ const startingKidExitTimeoutMs = 1_000
 /** How long an app may clean up after it has failed to start. */
 const cleanupTimeoutMs = 5_000
 
+/** How long a draining app has for its shutdown code once its memory is needed. */
+const memoryShortageTimeoutMs = 5_000
+
 /** How long a kid has to exit after `quit` before it is killed. */
 export const quitTimeoutMs = 1_000
 
@@ -118,12 +121,20 @@ export function oldestDrainingKid<Record extends KidView>(
     .sort((a, b) => a.since - b.since)[0]
 }
 
-/** Frees memory by quitting the kid that has been draining longest, one kid at a time. */
-export function quitOldestDrainingKid(step: Step): void {
+/**
+ * Frees memory by ending the longest drain, one kid at a time. `quit` would skip an app's SIGTERM
+ * listeners, so an app gets a short deadline, unless it would spend that on queued requests.
+ */
+export function endOldestDrain(step: Step): void {
   const oldestKid = oldestDrainingKid(step.state, step.now)
   if (oldestKid === undefined || oldestKid.deadlineReason === 'quick stop') return
+  if (oldestKid.isMemoryNeeded) return
   step.effects.push({ type: 'leaving', kid: oldestKid.number, reason: 'memory is short' })
-  quitKid(step, oldestKid)
+  const members = [oldestKid, ...workersOf(step.state, oldestKid)]
+  if (oldestKid.runsApp && hasBeenUp(oldestKid) && members.every(({ queued }) => queued === 0)) {
+    for (const kid of members) kid.isMemoryNeeded = true
+    markDraining(step, oldestKid, memoryShortageTimeoutMs, 'stop timeout')
+  } else quitKid(step, oldestKid)
 }
 
 /**

@@ -73,7 +73,7 @@ export function onOverloadStatus(
 }
 
 function onQueueShrunk({ settings, shutdown }: State, kid: Kid, now: number): void {
-  if (kid.deadlineReason !== 'stop timeout') return
+  if (kid.deadlineReason !== 'stop timeout' || kid.isMemoryNeeded) return
   kid.deadline = extendDrainDeadline({
     startedAt: kid.since,
     deadline: kid.deadline,

@@ -14,6 +14,8 @@ export class DrainClock {
   isStopping = false
   /** Whether a reload needs this kid's memory before any new kid can start. */
   isExitAwaited = false
+  /** Whether the parent has moved its deadline forward, as in a stop or a memory shortage. */
+  isShortened = false
   startedAt = 0
   /** When the parent kills the kid. */
   killDeadline = Number.POSITIVE_INFINITY
@@ -109,7 +111,9 @@ export class DrainClock {
   }
 
   applyParentDeadline({ at, timeoutMs }: DeadlineCommand): void {
-    this.killDeadline = at - monotonicOffsetMs
+    const deadline = at - monotonicOffsetMs
+    if (this.#parentTimeoutMs !== undefined && deadline < this.killDeadline) this.isShortened = true
+    this.killDeadline = deadline
     this.#parentTimeoutMs = timeoutMs
   }
 

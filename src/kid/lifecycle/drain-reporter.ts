@@ -121,7 +121,9 @@ export class DrainReporter {
     const option = this.#clock.timeoutOption
     // More time would make an outage longer, and gives raw connections none before the signal.
     const isRawLimit = step === 'finish requests' && !this.#clock.isPast('signalDeadline')
-    const advice = this.#clock.isBlockingClients || isRawLimit ? [] : [`${option} gives more time`]
+    const isOverridden = this.#clock.isShortened && option === 'leaveTimeout'
+    const helps = !this.#clock.isBlockingClients && !isRawLimit && !isOverridden
+    const advice = helps ? [`${option} gives more time`] : []
     if (step !== 'signal the app') return advice
     const seconds = Math.round(this.signalDelayMs / 1_000)
     if (this.signalDelayMs >= minNotableDelayMs)

@@ -1,12 +1,18 @@
 /** Tests `leaveTimeout` for replaced kids, and how a stop or a memory shortage shortens it. */
 
 import t from 'tap'
+import type { CoreSettings } from '../../../src/core/settings.js'
 import { ofType, Scenario } from './scenario.js'
 
 /** Two kids, one of which has an endless connection. `leaveTimeout` is ten times `stopTimeout`. */
-function withEndlessConnection(): Scenario {
+function withEndlessConnection(changes: Partial<CoreSettings> = {}): Scenario {
   const poolSizes = { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 }
-  const scenario = Scenario.ready({ ...poolSizes, stopTimeout: 30_000, leaveTimeout: 300_000 })
+  const scenario = Scenario.ready({
+    ...poolSizes,
+    stopTimeout: 30_000,
+    leaveTimeout: 300_000,
+    ...changes,
+  })
   scenario.arriveAndTurn()
   scenario.answerOrder(scenario.kidsInState('ordered')[0] ?? 0, 1)
   return scenario
@@ -82,3 +88,31 @@ t.test(
     t.same(quitsOnMemoryShortage(), [second])
   },
 )
+
+/** An app's kid that has drained for `stopTimeout`. */
+function withDrainingApp(): { scenario: Scenario; old: number } {
+  const scenario = withEndlessConnection({ mayHavePendingWork: true })
+  const [old = 0] = reload(scenario)
+  scenario.advance(30_000)
+  return { scenario, old }
+}
+
+t.test(
+  "leaveTimeout: if memory is short, an app's kid gets 5 s, and no queue extends that",
+  async (t) => {
+    const { scenario, old } = withDrainingApp()
+    const exhaustMemory = () =>
+      scenario.dispatch({ type: 'noMemoryForKid' }).map(({ type }) => type)
+    t.strictSame(exhaustMemory(), ['leaving'])
+    for (const line of ['queued 1', 'queued 0']) scenario.receiveLine(old, line)
+    t.same(killedWithin(scenario, 4_000), [])
+    t.strictSame(exhaustMemory(), [], 'it is reported once')
+    t.match(ofType(scenario.advance(1_000), 'kill'), [{ kid: old, detail: /\(memory is short\)$/ }])
+  },
+)
+
+t.test("leaveTimeout: if memory is short, an app's kid with a queue quits", async (t) => {
+  const { scenario, old } = withDrainingApp()
+  scenario.receiveLine(old, 'queued 1')
+  t.match(ofType(scenario.dispatch({ type: 'noMemoryForKid' }), 'quit'), [{ kid: old }])
+})

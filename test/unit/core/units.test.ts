@@ -288,3 +288,14 @@ for (const [oldParentWorkerCount, waitMs] of [
     t.same(kidsOf(scene.advance(1), 'up'), [2, 3, 1])
   })
 }
+
+test('units: if memory is short, the workers of a draining primary get its 5 s too', async (t) => {
+  const timeouts = { stopTimeout: 1_000, leaveTimeout: 300_000 }
+  const scene = UnitScene.running({ ...timeouts, mayHavePendingWork: true })
+  for (const worker of scene.fork(scene.reload(), 2)) scene.listen(worker)
+  scene.advance(200)
+  scene.advance(2_000)
+  scene.dispatch({ type: 'noMemoryForKid' })
+  for (const kid of [1, 2, 3])
+    t.match(scene.kid(kid), { deadline: scene.now + 5_000, isMemoryNeeded: true })
+})
