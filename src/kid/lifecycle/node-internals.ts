@@ -65,10 +65,12 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'patch', name: '_getpeername() and _getsockname() of net.Socket', purpose: "a proxied client's address on a TLSSocket that the app creates", probe: () => ['_getpeername', '_getsockname'].every((name) => hasFunction(loadBuiltinModule('net').Socket.prototype, name)) },
   { kind: 'patch', name: 'connect() of net.Socket; _write() and _writev() of outbound sockets', purpose: 'waiting for pending work, and noticing a probe of our own port' },
   { kind: 'patch', name: 'bind() and bindSync() of dgram.Socket', purpose: 'binding without a cluster primary' },
-  { kind: 'private', name: 'reuseAddr in the state of a dgram.Socket', purpose: 'binding a fixed UDP port in every kid', probe: hasUdpState },
+  { kind: 'private', name: 'reuseAddr and bindState in the state of a dgram.Socket', purpose: 'binding a fixed UDP port in every kid, and completing the bind() of a preloaded module', probe: hasUdpState },
 
   // node:cluster
   { kind: 'patch', name: 'cluster.isPrimary, which node:net reads, and isMaster, isWorker, worker and workers', purpose: 'messages between the kids of an app that does not fork', probe: () => Object.getOwnPropertyDescriptor(loadBuiltinModule('cluster'), 'isPrimary')?.writable === true },
+  { kind: 'patch', name: 'cluster._getServer()', purpose: 'completing a listen() or bind() that a preloaded module has begun' },
+  { kind: 'private', name: '_listen2() of net.Server', purpose: 'completing the listen() of a preloaded module', probe: () => hasFunction(loadBuiltinModule('net').Server.prototype, '_listen2') },
   { kind: 'patch', name: 'cluster.fork(), and cluster.settings while it runs', purpose: 'making each worker of an app a kid', probe: () => Object.getOwnPropertyDescriptor(loadBuiltinModule('cluster'), 'settings')?.writable === true },
   { kind: 'patch', name: 'process.disconnect() of a worker, and send() and kill() of its child process', purpose: "closing a worker's servers, telling a stop from a crash, and freeing the slot of a socket that was sent" },
   { kind: 'private', name: 'the event internalMessage for messages whose cmd begins with NODE_', purpose: 'messages between a primary and its workers that the app does not see' },
@@ -188,7 +190,8 @@ function hasUdpState(): boolean {
   const socket = loadBuiltinModule('dgram').createSocket({ type: 'udp4', reuseAddr: true })
   const symbols = Object.getOwnPropertySymbols(socket)
   const key = symbols.find(({ description }) => description === 'state symbol')
-  const hasState = key !== undefined && Reflect.get(socket, key).reuseAddr === true
+  const state = key && Reflect.get(socket, key)
+  const hasState = state?.reuseAddr === true && state.bindState === 0
   socket.close()
   return hasState
 }

@@ -6,7 +6,8 @@
 import cluster, { Worker } from 'node:cluster'
 import { Socket as DatagramSocket } from 'node:dgram'
 import { syncBuiltinESMExports } from 'node:module'
-import { shareFixedUdpPorts } from './shared-udp-ports.js'
+import type { Server } from 'node:net'
+import { getUdpState, shareFixedUdpPorts } from './shared-udp-ports.js'
 
 /**
  * Many apps fork one worker per CPU if they are the cluster primary, and serve only if they are
@@ -24,6 +25,7 @@ export function emulateClusterWorker(
   const workerFields = { id, process, exitedAfterDisconnect: false }
   const workerMethods = { kill: disconnect, destroy: disconnect, disconnect }
   setRole(isPrimary)
+  if (!isPrimary) Reflect.set(cluster, '_getServer', openLocally)
   Reflect.set(cluster, 'worker', Object.assign(new Worker(), workerFields, workerMethods))
   forceExclusiveUdpBind()
   shareFixedUdpPorts()
@@ -32,6 +34,25 @@ export function emulateClusterWorker(
 
 function setRole(isPrimary: boolean): void {
   Object.assign(cluster, { isPrimary, isMaster: isPrimary, isWorker: !isPrimary })
+}
+
+/** What node:net and node:dgram ask a primary for. */
+type ServerQuery = Record<'addressType' | 'backlog' | 'fd' | 'flags', unknown> & {
+  address: string
+  port: number
+}
+
+/**
+ * Completes a `listen()` or `bind()` that a preloaded module began before our patches. If its DNS
+ * lookup ends afterwards, Node.js finds itself in a worker, and calls `cluster._getServer`.
+ */
+function openLocally(owner: Server | DatagramSocket, query: ServerQuery): void {
+  const { address, port, addressType, backlog, fd, flags } = query
+  if (owner instanceof DatagramSocket) {
+    // `bind()` throws unless the state is BIND_STATE_UNBOUND again.
+    Object.assign(getUdpState(owner) ?? {}, { bindState: 0 })
+    owner.bind({ address, port })
+  } else Reflect.get(owner, '_listen2').call(owner, address, port, addressType, backlog, fd, flags)
 }
 
 /** Runs `listen` as the primary. A worker would ask the primary to listen, and there is none. */
