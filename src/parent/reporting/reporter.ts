@@ -59,7 +59,9 @@ export class Reporter {
     const isOwnLog = log === undefined
     const [level, fields, text] = outputLogLine(kid, line, name, this.log.hasColors, isOwnLog)
     this.#outputLogger ??= createOutputLogger(this.log.logger)
-    this.#outputLogger[level](fields, text)
+    // A user's logger needs only the levels from debug to error.
+    if (typeof this.#outputLogger[level] === 'function') this.#outputLogger[level](fields, text)
+    else this.#outputLogger[level === 'trace' ? 'debug' : 'error'](fields, text)
     if ((level === 'debug' || level === 'trace') && isOwnLog && !given.includes('logLevel'))
       this.#reportIfHidden(kid, level)
   }

@@ -154,3 +154,17 @@ test("Reporter: a user's logger gets neither a second hostname nor a hint at log
     )
   t.strictSame(lines, ['{"level":30,"hostname":"own","kid":3,"stream":"stdout","msg":""}\n'])
 })
+
+test("Reporter: a user's logger without trace and fatal gets those lines at debug and error", async (t) => {
+  const levels: number[] = []
+  const customLevels = { debug: 1, info: 2, warn: 3, error: 4 }
+  const log = pino(
+    { customLevels, useOnlyCustomLevels: true, level: 'debug' },
+    { write: (line) => levels.push(JSON.parse(line).level) },
+  )
+  const options = parseOptions({ kid: 'kid', log } as never)
+  const reporter = new Reporter(new EventEmitter(), options, openOnStderr)
+  for (const level of [10, 20, 30, 40, 50, 60])
+    reporter.writeOutput(3, { stream: 'stdout', text: `{"level":${level}}` }, options)
+  t.strictSame(levels, [1, 1, 2, 3, 4, 4])
+})
