@@ -46,11 +46,12 @@ function inferInodes(listeners: readonly Listener[], firstFd: number): string[] 
     ({ address }, i) => describeDescriptor(firstFd + i) === formatListenAddress(address),
   )
   const answerFd = firstFd + listeners.length
-  if (listeners.length === 0 || !haveAddresses || !fstatSync(answerFd).isFIFO()) return []
+  if (listeners.length === 0 || !haveAddresses || !fstatSync(answerFd, { bigint: true }).isFIFO())
+    return []
   return [...listeners.map((_, i) => firstFd + i), answerFd].map(inodeOf)
 }
 
 /** Whether the old parent reports its lost log lines. Earlier releases only wait, on a pipe. */
 export function sendsLostLineReports(answerFd: number): boolean {
-  return fstatSync(answerFd).isSocket()
+  return fstatSync(answerFd, { bigint: true }).isSocket()
 }

@@ -37,7 +37,7 @@ const stdoutFd = 1
 
 /** False once the output goes to a log, as it does from the start after an upgrade. */
 export function isLaunchingCommandWaiting(): boolean {
-  return fstatSync(stdoutFd).isFIFO()
+  return fstatSync(stdoutFd, { bigint: true }).isFIFO()
 }
 
 export function sendReport(report: DaemonReport): void {

@@ -304,7 +304,7 @@ function takeWholeLines(bytes: Buffer, maxBytes: number): Buffer {
 
 function isRegularFile(fd: number): boolean {
   try {
-    return fstatSync(fd).isFile()
+    return fstatSync(fd, { bigint: true }).isFile()
   } catch {
     // An embedding program may have closed its standard streams.
     return false
@@ -314,8 +314,9 @@ function isRegularFile(fd: number): boolean {
 /** Whether `fd` is a regular file whose last line has no newline. False if that is unknown. */
 function endsInPartialLine(fd: number, path = fdPath(fd)): boolean {
   try {
+    if (!isRegularFile(fd)) return false
     const stats = fstatSync(fd)
-    if (!stats.isFile() || stats.size === 0) return false
+    if (stats.size === 0) return false
     // `fd` is open only for writing.
     const readFd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK)
     try {

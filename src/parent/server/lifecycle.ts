@@ -496,7 +496,8 @@ function socketPermissionHint(address: SocketAddress): string | undefined {
   if (address.kind !== 'unix' || address.path.startsWith('\0')) return undefined
   const { mode, user, group } = address
   if (mode !== undefined || user !== undefined || group !== undefined) return undefined
-  const isOpen = ((statSync(address.path, { throwIfNoEntry: false })?.mode ?? 0o777) & 0o022) !== 0
+  const stats = statSync(address.path, { bigint: true, throwIfNoEntry: false })
+  const isOpen = ((stats?.mode ?? 0o777n) & 0o022n) !== 0n
   return isOpen
     ? undefined
     : `only the user of this server can connect to ${formatListenAddress(address)}: for a proxy that runs as another user, add ?mode=0666, or ?mode=0660&group=GROUP`

@@ -18,8 +18,8 @@ export function connectToUnixSocket(path: string): { socket: Socket; uid: number
   const fd = throwIfErrno(binding.socket(unixFamily), 'socket')
   try {
     throwIfErrno(binding.connectUnix(fd, path), 'connect')
-    const { uid } = peerCredentials(fd) ?? statSync(path)
-    return { socket: new Socket({ fd }), uid }
+    const { uid } = peerCredentials(fd) ?? statSync(path, { bigint: true })
+    return { socket: new Socket({ fd }), uid: Number(uid) }
   } catch (error) {
     close(fd)
     throw error

@@ -38,7 +38,8 @@ export class SocketPlaceholders {
     const { file, address, inherited } = listener
     try {
       if (file !== undefined && address.kind === 'unix' && !inherited) {
-        const { uid, gid, mode } = lstatSync(file.path)
+        const stats = lstatSync(file.path, { bigint: true })
+        const [uid, gid, mode] = [Number(stats.uid), Number(stats.gid), Number(stats.mode)]
         this.#removedFiles.push({ path: file.path, givenPath: address.path, uid, gid, mode })
       }
     } catch {

@@ -4,6 +4,7 @@
  */
 
 import { closeSync, readFileSync } from 'node:fs'
+import { tryStat } from '../../../common/directory.js'
 import type { KidFeature } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import type { Certificates } from './certificates.js'
@@ -16,6 +17,9 @@ export function attach({ startupInfo }: KidProcess): KidFeature {
   // Read the keys and close the pipe before any user code runs.
   const certificates = JSON.parse(readFileSync(fd, 'latin1')) as Certificates
   closeSync(fd)
+  // Up to Node.js 22, `require` resolves no symlink while the last stat without `bigint` was that
+  // of a pipe or socket (nodejs/node#51142), as in readFileSync. `--permission` may deny '/'.
+  if (tryStat('/') === undefined) tryStat('.')
   return {
     wrapHandler: async (handler, protocolHandler) => {
       const servers = createTlsServers(

@@ -89,8 +89,8 @@ export function connectToFile(path: string, pid: number): number | undefined {
   let file: number | undefined
   try {
     file = openSync(path, openPathOnlyFlag | constants.O_NOFOLLOW)
-    const stats = fstatSync(file)
-    return stats.isSocket() && stats.nlink === 1 ? connectToName(fdPath(file), pid) : undefined
+    const stats = fstatSync(file, { bigint: true })
+    return stats.isSocket() && stats.nlink === 1n ? connectToName(fdPath(file), pid) : undefined
   } catch {
     return undefined
   } finally {
@@ -105,11 +105,11 @@ export function connectToFile(path: string, pid: number): number | undefined {
 function connectToOwnedFile(path: string, pid: number): number | undefined {
   let fd: number | undefined
   try {
-    const stats = lstatSync(path)
-    if (!stats.isSocket() || stats.nlink !== 1) return undefined
+    const stats = lstatSync(path, { bigint: true })
+    if (!stats.isSocket() || stats.nlink !== 1n) return undefined
     fd = connectToName(path, pid)
     const listeningUid = peerCredentials(fd)?.uid ?? process.geteuid?.()
-    if (listeningUid === stats.uid) return fd
+    if (listeningUid === Number(stats.uid)) return fd
   } catch {
     // The primary could not create the file, or has died.
   }
