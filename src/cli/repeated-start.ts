@@ -5,6 +5,7 @@ import { relative, resolve } from 'node:path'
 import { isSameFile } from '../common/directory.js'
 import { PreforkdError } from '../common/errors.js'
 import type { OptionName } from '../options/registry.js'
+import type { ServeTarget } from '../options/serve-target.js'
 import type { EnvFile } from '../parent/kids/spawn/env-files.js'
 import type { StartIdentity } from '../parent/server/server-view.js'
 import type { Configuration } from './configuration.js'
@@ -38,8 +39,8 @@ export function computeStartIdentity(
   const port = explicitOptions.env?.PORT ?? env.PORT
   const computeHash = (
     envPaths: readonly string[],
-    typedOptions: [name: string, value: unknown][],
-    serves?: unknown,
+    typedOptions: ReturnType<typeof optionsFrom>,
+    serves?: ServeTarget | readonly string[],
   ): string => {
     // The order of `localeCompare`, which other releases use. Its collator takes 25 ms to load.
     typedOptions.sort(([one], [other]) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1))
