@@ -24,8 +24,14 @@ export type Event =
   | { type: 'tick' }
   /** The poller reports that the listener has pending connections. */
   | { type: 'readable'; listener: ListenerNumber }
-  /** A complete, well-formed status line from a kid. */
-  | { type: 'status'; kid: KidNumber; status: Status; isObserved?: boolean }
+  /** A well-formed status from a kid. `recordedAt` is set if it comes from the kid's journal. */
+  | {
+      type: 'status'
+      kid: KidNumber
+      status: Status
+      isObserved?: boolean
+      recordedAt?: number | undefined
+    }
   /** A kid sent an invalid protocol line or message. `detail` is the explanation for the log. */
   | { type: 'protocolViolation'; kid: KidNumber; reason?: 'bad message'; detail: string }
   /** A kid closed its status pipe or its command pipe. Most likely it is exiting. */

@@ -72,8 +72,11 @@ const eventHandlers: {
     unwatchListener(step, listener)
     countListenerWakeup(step, listener)
   },
-  status: (step, { kid, status, isObserved }) =>
-    receiveStatus(step, getKid(step.state, kid), status, isObserved),
+  status(step, { kid, status, isObserved, recordedAt }) {
+    // A record is handled at its own time, which may lie before that of earlier steps.
+    const stepAtTime = recordedAt === undefined ? step : { ...step, now: recordedAt }
+    receiveStatus(stepAtTime, getKid(step.state, kid), status, isObserved)
+  },
   protocolViolation: (step, { kid, reason, detail }) =>
     killKid(step, getKid(step.state, kid), reason ?? 'protocol', detail),
   hangup: (step, { kid }) => onPipeClosed(step, getKid(step.state, kid)),
@@ -201,12 +204,12 @@ function receiveStatus(step: Step, kid: Kid, status: Status, isObserved = false)
   else if (kid.stage !== 'killed') {
     // The kid is responsive, so it has read its notices.
     kid.unreadNotices = 0
-    kid.lastStatusAt = step.now
+    kid.lastStatusAt = Math.max(kid.lastStatusAt, step.now)
     if (kid.unit !== undefined) kid.unit.isHung = false
     if (kid.lastJob !== undefined) kid.lastJob.isRetireDue = true
     if (kid.ping !== undefined) updatePingOnStatus(kid, kid.ping, status, step.now)
   }
-  if (getKidState(kid) !== stateBefore) kid.since = step.now
+  if (getKidState(kid) !== stateBefore) kid.since = Math.max(kid.since, step.now)
 }
 
 /*

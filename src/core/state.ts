@@ -40,10 +40,10 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
     nextListener: 0 as ListenerNumber,
     counters: newCounters(),
     /**
-     * The next numbers for kids and orders, the highest `idleSequence` of a kid, and how often a
+     * The next numbers for kids and orders, the highest `lastUsedAt` of a kid, and how often a
      * failing kid has yielded to the others.
      */
-    numbers: { nextKid: firstKid, nextSeq: 1, lastIdle: 0, lastYield: 0 },
+    numbers: { nextKid: firstKid, nextSeq: 1, lastUseAt: 0, lastYield: 0 },
     /** When the next turn must run even without an event. Computed at the end of each turn. */
     nextTurnAt: never,
     /**

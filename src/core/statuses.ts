@@ -280,7 +280,7 @@ export function markKidUp(step: Step, kid: Kid, slots: number): void {
     kid.deadline = Number.POSITIVE_INFINITY
     enterStage(step, kid, 'up')
     kid.upAt = now
-    kid.idleSequence = ++state.numbers.lastIdle
+    markRecentlyUsed(state, kid, now)
     // The start does not count, or a kid could be due for replacement before it has served.
     kid.expiresAt += now - kid.spawnedAt
     state.nextTurnAt = Math.min(state.nextTurnAt, kid.expiresAt)
@@ -368,7 +368,7 @@ function onOrderAnswered(
   kid.connectionsAtEmfile = code === 'EMFILE' ? countOpenConnections(kid) : undefined
   if (kid.stage === 'leaving') return
   kid.hasDeclinedStandingOrder = count === 0 && isFull(kid)
-  if (count > 0 && !staysOpen && !isFull(kid)) markRecentlyUsed(state, kid)
+  if (count > 0 && !staysOpen && !isFull(kid)) markRecentlyUsed(state, kid, now)
 }
 
 function onAcceptFailed(step: Step, kid: Kid, order: Order, code: string): void {

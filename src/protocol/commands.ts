@@ -1,6 +1,7 @@
 /** Formats and parses commands: the lines from the parent to a kid. */
 
 import { checkRange, lastFieldEndOffset, readNumber } from './fields.js'
+import { maxJournalCount } from './journal.js'
 import { MAX_CONNECTION_COUNT, MAX_SEQ } from './limits.js'
 
 /**
@@ -24,6 +25,12 @@ export interface DeadlineCommand {
   type: 'deadline'
   at: number
   timeoutMs: number
+}
+
+/** Only for a kid with a journal: the parent has read all records before number `count`. */
+interface ReadCommand {
+  type: 'read'
+  count: number
 }
 
 /**
@@ -64,7 +71,11 @@ const oneWordCommands = [
 export type HeapCommand = 'sample' | 'profile' | 'unsample'
 
 /** A command from the parent to a kid. */
-export type Command = OrderCommand | DeadlineCommand | { type: (typeof oneWordCommands)[number] }
+export type Command =
+  | OrderCommand
+  | DeadlineCommand
+  | ReadCommand
+  | { type: (typeof oneWordCommands)[number] }
 
 /**
  * Parses a command line, without its newline. A kid ignores an `unknown` one, which may be from a
@@ -85,6 +96,10 @@ export function parseCommand(line: string): Command | { type: 'unknown' } {
     if (timeoutMs >= 0 && lastFieldEndOffset === line.length)
       return { type: 'deadline', at, timeoutMs }
   }
+  if (line.startsWith('read ')) {
+    const count = readNumber(line, 'read '.length, maxJournalCount)
+    if (count >= 0 && lastFieldEndOffset === line.length) return { type: 'read', count }
+  }
   return { type: oneWordCommands.find((word) => word === line) ?? 'unknown' }
 }
 
@@ -98,6 +113,7 @@ function orderTypeOf(line: string): OrderCommand['type'] | undefined {
 export function formatCommand(command: Command): string {
   if (command.type === 'deadline')
     return `deadline ${checkRange(command.at, 0, MAX_SEQ)} ${checkRange(command.timeoutMs, 0, MAX_SEQ)}\n`
+  if (command.type === 'read') return `read ${checkRange(command.count, 0, maxJournalCount)}\n`
   if (!('seq' in command)) return `${command.type}\n`
   const { type, seq, listener, count } = command
   return `${type} ${checkRange(seq, 0, MAX_SEQ)} ${checkRange(listener, 0, MAX_CONNECTION_COUNT)} ${checkRange(count, 1, MAX_CONNECTION_COUNT)}\n`

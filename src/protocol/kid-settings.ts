@@ -101,6 +101,8 @@ export interface KidSettings extends Pick<Options, OptionNamesReadBy<'kid'>>, Cr
   readonly cardFd?: number
   /** The offset of a worker's entry in that file. */
   readonly cardOffset?: number
+  /** Whether the entry is followed by a journal, which the parent reads. */
+  readonly hasJournal?: boolean
   /** The color level of the terminal that shows the kid's output, as a value of FORCE_COLOR. */
   readonly forceColor?: string
   /** The address of the kid's debugger, if it has one. */

@@ -63,7 +63,8 @@ export function pingKid({ now, effects }: Step, kid: Kid): void {
 }
 
 /**
- * Handles a status line while a ping is outstanding. Any line but the answer restarts the timeout.
+ * Handles a status while a ping is outstanding. Any status but the answer restarts the timeout,
+ * unless it is a record from before the timeout started.
  */
 export function updatePingOnStatus(
   kid: Kid,
@@ -74,7 +75,8 @@ export function updatePingOnStatus(
   if (type === (kid.supportsPing ? 'pong' : 'reported')) {
     kid.answeredPingSentAt = ping.sentAt
     kid.ping = undefined
-  } else kid.ping = { ...ping, timeoutStartedAt: now, isLate: false, isLogged: false }
+  } else if (now >= ping.timeoutStartedAt)
+    kid.ping = { ...ping, timeoutStartedAt: now, isLate: false, isLogged: false }
 }
 
 /**

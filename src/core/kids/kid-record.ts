@@ -138,8 +138,8 @@ export function newKid(
     detached: 0,
     /** Whether clients have used the kid's sticky sessions recently. */
     hasSessions: false,
-    /** Higher if the kid became idle more recently. Used to choose kids. */
-    idleSequence: 0,
+    /** When the kid last finished work, or took some and stayed idle. Used to choose kids. */
+    lastUsedAt: 0,
     /** Until then, the pool wants this kid to run empty: see retirement.ts. */
     surplusUntil: 0,
     /** The listeners that the kid's app serves; undefined if it serves all. */
@@ -204,9 +204,9 @@ export function newKid(
     rotationOrdersLeft: 0,
     /** In rotation, the kid is the last choice until the counter `accepted` has this value. */
     lastChoiceUntilAccepted: 0,
-    /** Whether the kid has failed since it last accepted, and its `idleSequence` before that. */
+    /** Whether the kid has failed since it last accepted, and its `lastUsedAt` before that. */
     hasFailedUse: false,
-    idleSequenceBeforeUse: 0,
+    previouslyUsedAt: 0,
     /** Whether the kid can list its clients in a report. */
     reportsClients: false,
     /** Set while a report is in progress: the number of connections listed so far. */

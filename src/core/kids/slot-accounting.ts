@@ -81,7 +81,7 @@ export function freeSlots(
       continue
     }
     const countFromHold = Math.min(remainingCount, hold.count)
-    const heldMs = now - hold.startedAt
+    const heldMs = Math.max(0, now - hold.startedAt)
     kid.hasShortConnections = heldMs < SHORT_CONNECTION_MS
     // Unless clients wait, a kid reports 2 ms late, which makes a short connection seem to wait.
     if (state.settings.stopsAtFullCores && (!kid.hasShortConnections || mayHaveBacklog(state)))
@@ -99,7 +99,7 @@ export function freeSlots(
   const { order } = kid
   // A slot is free now, so the answer timeout of a standing order starts.
   if (order?.timeoutStartedAt === Number.POSITIVE_INFINITY) startOrderTimeout(order, kid, now)
-  if (order === undefined && kid.stage === 'up') markRecentlyUsed(state, kid)
+  if (order === undefined && kid.stage === 'up') markRecentlyUsed(state, kid, now)
   return undefined
 }
 

@@ -105,7 +105,7 @@ function compareKidPriority(a: Kid, b: Kid, listener: ListenerState, state: Stat
     (a.replaceReason !== b.replaceReason &&
       Number(isNearConnectionLimit(b)) - Number(isNearConnectionLimit(a))) ||
     (hasExplicitPickOption ? 0 : compareLastSessionTime(a, b)) ||
-    (pick === 'warm' ? b.idleSequence - a.idleSequence : a.idleSequence - b.idleSequence)
+    (pick === 'warm' ? b.lastUsedAt - a.lastUsedAt : a.lastUsedAt - b.lastUsedAt)
   )
 }
 

@@ -16,6 +16,8 @@ import { canServe } from '../units/members.js'
 
 /** After this long without a client, the next one returns to the most recently used kid. */
 const quietAfterMs = 1_000
+/** Added to the time of a use, so that uses at the same time rank in their order. */
+const tieBreakMs = 1 / 1_024
 const goldenRatio = (1 + Math.sqrt(5)) / 2
 
 /** Handles the status `failure`. */
@@ -28,22 +30,28 @@ export function onFailure(state: State, kid: Kid): void {
   // `fair` prefers the least recently used kid, so there the failed use must count.
   if (state.settings.pick === 'fair') return
   kid.hasFailedUse = true
-  kid.idleSequence = kid.idleSequenceBeforeUse
+  kid.lastUsedAt = kid.previouslyUsedAt
 }
 
 /** Call this when a kid has accepted connections, after they are counted. */
 export function beginUse(state: State, kid: Kid): void {
   kid.hasFailedUse = false
-  kid.idleSequenceBeforeUse = kid.idleSequence
+  kid.previouslyUsedAt = kid.lastUsedAt
   if (!isInRotation(kid)) return
   // A standing order has several answers.
   if (kid.order === undefined) kid.rotationOrdersLeft--
   yieldToOtherKids(state, kid, rotationSize(state))
 }
 
-/** Makes a kid the most recently used, unless that use has failed. */
-export function markRecentlyUsed({ numbers }: State, kid: Kid): void {
-  if (!kid.hasFailedUse) kid.idleSequence = ++numbers.lastIdle
+/** Ranks a kid as used at the time `at`, unless that use has failed. */
+export function markRecentlyUsed({ numbers, lastStepAt }: State, kid: Kid, at: number): void {
+  if (kid.hasFailedUse) return
+  // A record from the journal lies in the past, and ranks by its own time.
+  if (at < lastStepAt) kid.lastUsedAt = Math.max(kid.lastUsedAt, at)
+  else {
+    numbers.lastUseAt = Math.max(at, numbers.lastUseAt + tieBreakMs)
+    kid.lastUsedAt = numbers.lastUseAt
+  }
 }
 
 /** Whether a kid has failed recently, so that its low load may mean nothing. */

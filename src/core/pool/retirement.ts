@@ -143,7 +143,7 @@ export function listRemovableKids({ kids, settings }: State): Kid[] {
       (a, b) =>
         Number(a.hasSessions) - Number(b.hasSessions) ||
         compareLoad(a, b) ||
-        a.idleSequence - b.idleSequence,
+        a.lastUsedAt - b.lastUsedAt,
     )
 }
 

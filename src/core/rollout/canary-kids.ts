@@ -18,7 +18,7 @@ export function settingsForKid({ rollout, settings }: State, kid: Kid): CoreSett
  * Records that a kid has started serving `count` connections, or requests on parked connections.
  */
 export function recordTraffic(state: State, kid: Kid, count: number, now: number): void {
-  state.traffic.lastAt = now
+  state.traffic.lastAt = Math.max(state.traffic.lastAt, now)
   const canary = state.rollout?.canary
   if (canary === undefined || canary.hasResponseCounts) return
   const side = kid.generation === state.rollout?.generation ? canary.candidate : canary.old

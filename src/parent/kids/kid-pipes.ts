@@ -1,5 +1,7 @@
 /** The parent's ends of a kid's command pipe and status pipe. */
 
+import { formatCommand } from '../../protocol/commands.js'
+import { parseJournalLine } from '../../protocol/journal.js'
 import {
   environmentNames as names,
   PROTOCOL_FEATURES,
@@ -16,6 +18,7 @@ import {
 } from '../../system/descriptors.js'
 import { errnoName } from '../../system/errno.js'
 import { FdWatcher, type OnReadable } from '../../system/watch.js'
+import type { JournalReader } from './journal-reader.js'
 import type { KidResource, ParentToKidFd } from './spawn/kid-resource.js'
 import { type OpenPipe, openPipePair } from './spawn/pipes.js'
 
@@ -43,8 +46,8 @@ export type DescriptorOps = typeof realDescriptorOps
 
 /** Callbacks for a kid's status pipe. */
 export interface PipeEvents {
-  /** A complete, valid status line. */
-  onStatus(status: Status): void
+  /** A complete, valid status line, or a record of the journal with its time. */
+  onStatus(status: Status, recordedAt?: number): void
   /** The kid sent something that is not a protocol line. */
   onProtocolViolation(detail: string): void
   /** The status pipe was closed. */
@@ -57,6 +60,8 @@ export class KidPipes implements KidResource {
    * them.
    */
   readonly unnamedFds: readonly [command: number, status: number]
+  /** Set by the scoreboard, before the kid is spawned. */
+  journal: JournalReader | undefined
   readonly #callbacks: PipeEvents
   readonly #descriptors: DescriptorOps
   readonly #commandFd: number
@@ -67,7 +72,7 @@ export class KidPipes implements KidResource {
   /** Nothing more is read, because the kid is dead or about to be killed. */
   #hasStoppedReading = false
   #isClosed = false
-  #isDeliveringLines = false
+  #isDelivering = false
 
   /**
    * Opens both pipes.
@@ -123,24 +128,55 @@ export class KidPipes implements KidResource {
    * kid's statuses, as by `stop()` in an event listener: new lines would overtake those already read.
    */
   readPendingStatuses(): void {
-    this.#readStatuses(readBuffer)
+    if (this.#canRead) this.#readStatuses(readBuffer, this.journal?.readNewCount())
   }
 
-  #readStatuses(target: Buffer): void {
-    if (this.#hasStoppedReading || this.#isDeliveringLines) return
+  /** Reads the journal's new records, if there are any, and the lines that were sent before them. */
+  pullJournal(): void {
+    const journalCount = this.#canRead ? this.journal?.readNewCount() : undefined
+    if (journalCount !== undefined) this.#readStatuses(perTurnBuffer, journalCount)
+  }
+
+  get #canRead(): boolean {
+    return !this.#hasStoppedReading && !this.#isDelivering
+  }
+
+  /**
+   * Delivers lines, and then the records up to `journalCount`. That count was read before the pipe,
+   * so every line that precedes one of those records is in the pipe by now.
+   */
+  #readStatuses(target: Buffer, journalCount?: number): void {
+    if (!this.#canRead) return
+    this.journal?.beginPipeRead()
     const bytes = this.#descriptors.read(this.#statusFd, target)
-    if (bytes > 0) {
-      this.#isDeliveringLines = true
-      try {
-        this.#lineSplitter.feed(readBuffer, bytes)
-      } finally {
-        this.#isDeliveringLines = false
-      }
-      return
+    this.#isDelivering = true
+    try {
+      if (bytes > 0) this.#lineSplitter.feed(readBuffer, bytes)
+      // After a full buffer, more such lines may be in the pipe.
+      if (journalCount !== undefined && bytes < target.length) this.#deliverRecords(journalCount)
+    } finally {
+      this.#isDelivering = false
     }
-    if (shouldRetryRead(bytes)) return
+    if (bytes > 0 || shouldRetryRead(bytes) || this.#hasStoppedReading) return
     this.#watch.stop()
     this.#callbacks.onHangup()
+  }
+
+  #deliverRecords(journalCount: number): void {
+    const { journal } = this
+    if (journal === undefined || this.#hasStoppedReading) return
+    const records = journal.readRecords(journalCount)
+    if (typeof records === 'string') {
+      this.#callbacks.onProtocolViolation(records)
+      return
+    }
+    // If this fails, the kid's ring fills up, and it uses the pipe.
+    const count = journal.takeConfirmation()
+    if (count !== undefined) this.send(formatCommand({ type: 'read', count }))
+    for (const { status, at } of records) {
+      if (this.#hasStoppedReading) return
+      this.#callbacks.onStatus(status, at)
+    }
   }
 
   /** Stops reading from the kid. */
@@ -171,6 +207,11 @@ export class KidPipes implements KidResource {
   }
 
   readonly #onLine = (line: string): void => {
+    const journalCount = this.journal && parseJournalLine(line)
+    if (journalCount !== undefined) {
+      this.#deliverRecords(journalCount)
+      return
+    }
     const status = parseStatus(line)
     if (typeof status === 'string') this.#callbacks.onProtocolViolation(status)
     else this.#callbacks.onStatus(status)

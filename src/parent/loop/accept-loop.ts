@@ -5,14 +5,21 @@
 import { findOverdueKids } from '../../core/deadlines.js'
 import type { Event } from '../../core/events.js'
 import type { KidNumber } from '../../core/id-types.js'
+import { countOpenConnections } from '../../core/kids/kid-record.js'
 import type { CoreSettings } from '../../core/settings.js'
-import { needsBacklogLength, newState, type State } from '../../core/state.js'
+import { getKid, needsBacklogLength, newState, type State } from '../../core/state.js'
 import { step } from '../../core/state-machine.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import { ActionExecutor, ActionsHost } from './actions.js'
 import { refreshKidStateBeforeKill, refreshPingedKids } from './liveness.js'
 import type { ParentEvents } from './parent-events.js'
 import type { ParentIo } from './parent-io.js'
+
+/**
+ * Kids batch their reports on the pipe for as long. Without this limit, a `round` listener that
+ * reads the status would cause the next round.
+ */
+const minPullIntervalMs = 2
 
 /*
  * In each event loop iteration, timers and poll callbacks dispatch events, and the first event
@@ -37,6 +44,7 @@ export abstract class AcceptLoop extends ActionsHost {
   #isTurnScheduled = false
   readonly #alarm: ReturnType<ParentIo['alarm']>
   #hasEnded = false
+  #journalsPulledAt = Number.NEGATIVE_INFINITY
   /** The core's step function. A simulation wraps it to observe each step. */
   protected step = step
 
@@ -112,6 +120,22 @@ export abstract class AcceptLoop extends ActionsHost {
     this.dispatch({ type: 'kill', kid })
   }
 
+  /**
+   * Brings the state up to date with the kids' journals. Call this before a decision or a report.
+   * Does nothing during effects, where the records could only be queued.
+   */
+  pullJournals(): void {
+    const { pipesWithJournal } = this.actions
+    if (pipesWithJournal.size === 0 || this.#isPerformingEffects) return
+    const now = this.io.now()
+    if (now - this.#journalsPulledAt < minPullIntervalMs) return
+    this.#journalsPulledAt = now
+    for (const [kid, pipes] of pipesWithJournal) {
+      // A kid's first connection is always reported on the pipe.
+      if (countOpenConnections(getKid(this.state, kid)) > 0) pipes.pullJournal()
+    }
+  }
+
   /** The backlog length of each listener; -1 if it is closed. */
   backlogLengths(): number[] {
     return this.listeners.map((listener, number) =>
@@ -128,12 +152,14 @@ export abstract class AcceptLoop extends ActionsHost {
 
   /** Runs the periodic checks. Call this about once per second. */
   tick(): void {
+    this.pullJournals()
     refreshPingedKids(this, this.actions)
     this.#runStepsUntilIdle({ type: 'tick' }, this.io.now())
   }
 
   readonly #runTurn = (): void => {
     if (this.#hasEnded) return
+    this.pullJournals()
     const { state, io } = this
     const now = io.now()
     if (now >= state.nextTurnAt) {

@@ -9,6 +9,7 @@ import { getKid, type State } from '../../core/state.js'
 import { type Command, formatCommand } from '../../protocol/commands.js'
 import { MAX_CONNECTION_COUNT } from '../../protocol/limits.js'
 import type { Listener } from '../../system/sockets/listeners.js'
+import type { KidPipes } from '../kids/kid-pipes.js'
 import type { KidEvents, KidExit, KidProcess } from '../kids/kid-process.js'
 import type { KidIdentifiers } from '../kids/spawn/kid-spec.js'
 import type { KidActivity, LoadReader } from './features.js'
@@ -62,6 +63,8 @@ export class ActionExecutor {
   readonly #listenerWatchers: ReturnType<ParentIo['watch']>[] = []
   /** The processes of live kids, and of dead kids whose output may still explain a failed start. */
   readonly #processes = new Map<KidNumber, KidProcess>()
+  /** The pipes of the live kids that have a journal. */
+  readonly pipesWithJournal = new Map<KidNumber, KidPipes>()
   /** Kills that are deferred to the next turns. */
   readonly #pendingKills: (Effect & { type: 'kill' })[] = []
   #killsThisTurn = 0
@@ -262,9 +265,9 @@ export class ActionExecutor {
     const { number } = numbers
     const parent = this.#parent
     const kidEvents: KidEvents = {
-      onStatus: (status) => {
+      onStatus: (status, recordedAt) => {
         const isObserved = this.#callbacks.observesStatuses?.() === true
-        parent.dispatch({ type: 'status', kid: number, status, isObserved })
+        parent.dispatch({ type: 'status', kid: number, status, isObserved, recordedAt })
       },
       onProtocolViolation: (detail) =>
         parent.dispatch({ type: 'protocolViolation', kid: number, detail }),
@@ -286,10 +289,12 @@ export class ActionExecutor {
       return
     }
     this.#processes.set(number, process)
+    if (process.pipes?.journal !== undefined) this.pipesWithJournal.set(number, process.pipes)
     if (process.pid !== undefined) this.#callbacks.onKidSpawned(number, process.pid)
   }
 
   #onKidExit(number: KidNumber, end: KidExit): void {
+    this.pipesWithJournal.delete(number)
     // If its kill was still deferred, report that first, so that `kill` always precedes the exit.
     const killIndex = this.#pendingKills.findIndex(({ kid }) => kid === number)
     for (const effect of killIndex < 0 ? [] : this.#pendingKills.splice(killIndex, 1))

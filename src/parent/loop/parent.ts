@@ -87,6 +87,7 @@ export class Parent extends AcceptLoop implements ParentView {
    */
   reload(release: Release, check?: CanaryCheck, drainsFirst = false): void {
     const settings = buildCoreSettings(release.options, this.listeners, readTimeScale())
+    this.pullJournals()
     this.releases.pruneGenerations(this.state)
     // Add the release before the step that spawns kids. If the core refuses the reload, it stays
     // unused.
@@ -136,6 +137,7 @@ export class Parent extends AcceptLoop implements ParentView {
 
   /** Pings the kids now, to find out which are blocked: see liveness.ts. */
   pingSilentKids(): Promise<void> {
+    this.pullJournals()
     return pingSilentKids(this, this.actions)
   }
 

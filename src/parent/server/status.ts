@@ -130,6 +130,7 @@ export function readStatus(
   logDropped: number,
 ): ServerStatus {
   if (parent === undefined) return unstartedStatus
+  parent.pullJournals()
   const { state } = parent
   const now = performance.now()
   const epoch = Date.now() - now

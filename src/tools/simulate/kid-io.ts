@@ -58,6 +58,8 @@ export class SimulatedKidIo implements KidIo {
   readonly timeScale = 1
   readonly commandPipe = new SimulatedPipe()
   readonly statusPipe = new SimulatedPipe()
+  /** The memory of the kid's journal, if it has one. */
+  journalBuffer: ArrayBuffer | undefined
   /** Accepted connections, by file descriptor. */
   readonly clients = new Map<number, SimulatedClient>()
   /** Expired timers whose callbacks have not run yet. */

@@ -10,10 +10,12 @@ import type { Kid as Handle } from '../../kid/runtime/handler/handler.js'
 import type { Connection } from '../../kid/runtime/loop/connection.js'
 import { Connections } from '../../kid/runtime/loop/connections.js'
 import { DetachedConnections } from '../../kid/runtime/loop/detached.js'
+import { JournalWriter } from '../../kid/runtime/loop/journal-writer.js'
 import type { KidHandleDependencies } from '../../kid/runtime/loop/kid-handle.js'
 import { Loop } from '../../kid/runtime/loop/loop.js'
 import type { KidStartupInfo } from '../../kid/runtime/loop/startup-info.js'
 import type { EndStatus, Event, Scheduler } from '../../kid/runtime/scheduler/types.js'
+import { journalSizeBytes } from '../../protocol/journal.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
 import { PROTOCOL_FEATURES } from '../../protocol/limits.js'
 import { RETIRING, type Status } from '../../protocol/statuses.js'
@@ -44,6 +46,7 @@ function toKidSettings(core: CoreSettings, overrides: Partial<KidSettings>): Kid
     queueOrder: core.queueOrder,
     reportsWrites: true,
     knowsFailure: true,
+    hasJournal: connectionTimeout === never,
     overload: core.overload,
     maxOrders: unlessInfinite(core.maxOrders),
     serves: { kind: 'handler', path: '', protocol: sendsPressureNotices ? 'http' : 'tcp' },
@@ -149,6 +152,11 @@ export class SimulatedKid {
       hurry: () => {},
       awaited: () => {},
     })
+    if (isUnbounded && startupInfo.settings.hasJournal) {
+      io.journalBuffer = new ArrayBuffer(journalSizeBytes)
+      const memory = { buffer: io.journalBuffer, byteOffset: 0, clockOffsetMs: 0 }
+      this.loop.journal = new JournalWriter(this.loop, fakeFds.statuses, memory)
+    }
     const sendStatus = (status: Status) => this.loop.dispatch({ type: 'sendStatus', status })
     const end = () => this.#exitIfDone()
     const fail = (error: unknown) => {

@@ -1,6 +1,7 @@
 /** The World of a simulated parent: its alarm, its listeners and its fake child processes. */
 
 import type { KidNumber } from '../../core/id-types.js'
+import { JournalReader } from '../../parent/kids/journal-reader.js'
 import { type DescriptorOps, KidPipes } from '../../parent/kids/kid-pipes.js'
 import type { KidEvents, KidProcess } from '../../parent/kids/kid-process.js'
 import type { ParentIo, SpawnRequest } from '../../parent/loop/parent-io.js'
@@ -9,7 +10,7 @@ import { MAX_CONNECTION_COUNT } from '../../protocol/limits.js'
 import { negatedErrno } from '../../system/errno.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { ConnectionOutcome, SimulatedClient } from './client.js'
-import type { SimulatedPipe } from './pipe.js'
+import type { SimulatedKidIo } from './kid-io.js'
 
 /** The parent's pipe fds start here, above the listener fds. There are two per kid. */
 const firstPipeFd = 1_000
@@ -20,10 +21,10 @@ export interface ParentKernel {
   readonly now: number
   /** The backlog of each listener. */
   readonly backlogs: readonly SimulatedClient[][]
-  /** The command and status pipes of a kid; undefined once its process has been reaped. */
+  /** The pipes and the journal of a kid; undefined once its process has been reaped. */
   pipesOfKid(
     kid: KidNumber,
-  ): { readonly commandPipe: SimulatedPipe; readonly statusPipe: SimulatedPipe } | undefined
+  ): Pick<SimulatedKidIo, 'commandPipe' | 'statusPipe' | 'journalBuffer'> | undefined
   /**
    * Starts a kid's process.
    * @throws SystemError
@@ -242,6 +243,14 @@ class FakeKidProcess {
       [parentEnd]: ends[parentEnd],
     })
     this.pipes = new KidPipes(on, openPipe, io)
+    const buffer = kernel.pipesOfKid(kid)?.journalBuffer
+    if (buffer !== undefined) {
+      const read = (target: Uint8Array, offset: number) => {
+        target.set(new Uint8Array(buffer, offset, target.length))
+        return true
+      }
+      this.pipes.journal = new JournalReader({ read, clockOffsetMs: 0 }, () => kernel.now)
+    }
     this.pipes.start()
     this.cpuStarvation = {
       takeCpuWaitMs: () => kernel.takeStarvedMs(kid),

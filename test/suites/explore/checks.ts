@@ -203,7 +203,7 @@ export class Checks {
     this.faults.push(...stateViolations(parent.state))
     for (const kid of kids.values()) {
       if (kid.isAlive && !this.#misbehavingKids.has(kid.number))
-        this.faults.push(...schedulerViolations(kid), ...parentViewViolations(kid, parent.state))
+        this.faults.push(...schedulerViolations(kid), ...parentViewViolations(kid, parent))
       this.#checkConnectionTimeout(kid)
     }
   }

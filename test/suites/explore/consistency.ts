@@ -3,14 +3,14 @@
  * the kid's.
  */
 
-import type { State } from '../../../src/core/state.js'
 import { PARKED_SEQ } from '../../../src/protocol/limits.js'
 import { parseStatus } from '../../../src/protocol/statuses.js'
 import type { SimulatedKid } from '../../../src/tools/simulate/kid.js'
+import type { SimulatedParent } from '../../../src/tools/simulate/parent.js'
 
 interface KidsAndParent {
   readonly kids: ReadonlyMap<number, SimulatedKid>
-  readonly parent: { readonly state: State }
+  readonly parent: SimulatedParent
   /** The numbers of the kids that have violated the protocol on purpose. */
   readonly misbehaving: ReadonlySet<number>
 }
@@ -34,7 +34,7 @@ export function schedulerViolations({ number, scheduler, connections }: Simulate
     'parked connections': scheduler.parkedCount === parked,
     'requests that wait': scheduler.waitingCount === waiting,
     'the queue': scheduler.queue.length === queued,
-    'its slots': scheduler.activeConnectionCount <= scheduler.rules.slots,
+    'its slots': scheduler.activeConnectionCount <= scheduler.maxRunning,
     'who must wait':
       queued === 0 ||
       scheduler.isNewestFirst ||
@@ -51,11 +51,13 @@ export function schedulerViolations({ number, scheduler, connections }: Simulate
  */
 export function parentViewViolations(
   { number, io, scheduler }: SimulatedKid,
-  { kids }: State,
+  parent: SimulatedParent,
 ): string[] {
-  const record = kids.get(number)
+  const record = parent.state.kids.get(number)
   // Skip this if the parent holds a partial line, which is no longer in the pipe.
   if (record === undefined || record.stage === 'killed' || io.statusPipe.isMidLine) return []
+  // journal.test.ts checks the counts while records are unread.
+  if (parent.actions.pipesWithJournal.get(number)?.journal?.readNewCount() !== undefined) return []
   let heldCount = record.held
   for (const text of io.statusPipe.bufferedText.split('\n')) {
     const line = parseStatus(text)
@@ -82,6 +84,6 @@ export function consistencyViolations({ kids, parent, misbehaving }: KidsAndPare
   )
   return honestKids.flatMap((kid) => [
     ...schedulerViolations(kid),
-    ...parentViewViolations(kid, parent.state),
+    ...parentViewViolations(kid, parent),
   ])
 }

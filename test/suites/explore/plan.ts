@@ -31,6 +31,12 @@ export function randomKidSettings(seed: number): { maxParked?: number } {
   return random.chance(30) ? { maxParked: random.pick([1, 3, 10]) } : {}
 }
 
+/** Whether the kids serve an app: their slots are no limit, and they may have a journal. */
+export function isRandomApp(seed: number, settings: CoreSettings): boolean {
+  const mayBeApp = settings.sendsPressureNotices && settings.overload === 'graceful'
+  return mayBeApp && settings.slots > 2 && new Random(seed, 'app').chance(60)
+}
+
 /** Decides which requests fail: none, some in every kid, or all in some kids. */
 export function randomFailures(seed: number): (kid: { number: number }) => boolean {
   const random = new Random(seed, 'failures')

@@ -12,7 +12,13 @@ import { SimulatedServer } from '../../../src/tools/simulate/server.js'
 import { type CheckOptions, Checks, zeroFateCounts } from './checks.js'
 import { normalConditions, type Simulation, scheduleFault } from './faults.js'
 import { Jitter } from './jitter.js'
-import { type Plan, randomFailures, randomKidSettings, randomSettings } from './plan.js'
+import {
+  isRandomApp,
+  type Plan,
+  randomFailures,
+  randomKidSettings,
+  randomSettings,
+} from './plan.js'
 import { Random } from './random.js'
 
 /**
@@ -77,6 +83,7 @@ export function runSimulation(plan: Plan, options: CheckOptions = {}): Simulatio
     shouldRequestFail: randomFailures(plan.seed),
     onConnectionCut: checks.cut,
     kidSettings,
+    isUnbounded: isRandomApp(plan.seed, settings),
     timerDriftMs: () => jitter.slip(),
     stall: () => (timerRandom.upTo(settings.isSequential ? 9 : 299) === 0 ? 60 : 0),
     step: checks.step,

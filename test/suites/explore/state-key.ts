@@ -45,7 +45,7 @@ const ignoredFields = new Set([
   'establishedSize',
   'enlargesPool',
   // It matters only after a failure, and these kids have none.
-  'idleSequenceBeforeUse',
+  'previouslyUsedAt',
   // A record's position already identifies it.
   'number',
 ])

@@ -141,7 +141,7 @@ export class World implements KidKernel, ParentKernel, Protocol {
     this.parent = new SimulatedParent(settings, this, this.#step)
     const { state } = this.parent
     state.numbers.nextSeq = rangeStarts.seq
-    state.numbers.lastIdle = rangeStarts.fresh
+    state.numbers.lastUseAt = rangeStarts.fresh
     state.lastStepAt = rangeStarts.time
     for (const listener of state.listeners) listener.attempt = rangeStarts.step
     this.parent.requestTurn()

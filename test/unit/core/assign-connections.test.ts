@@ -58,7 +58,7 @@ function stateWith(sketches: readonly KidSketch[], changes: Partial<CoreSettings
         parked,
         detached,
         deadline: never,
-        idleSequence: at + 1,
+        lastUsedAt: at + 1,
         emptyAnswers: [suspect ? 1 : 0],
         emptyAttempt: [empty ? 0 : -1],
       })

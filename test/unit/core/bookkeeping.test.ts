@@ -112,14 +112,10 @@ test("slots: only connections beyond a kid's slots count as excess, and `done` f
   })
   t.strictSame([excesses, state.traffic.lastAt], [[0, 1, 2], 10])
   freeSlots(step, kid, { type: 'done', seq: 1, count: 2 })
-  t.strictSame(
-    [kid.activeBatches.map(({ seq }) => seq), kid.idleSequence],
-    [[0, 2], 0],
-    'still full',
-  )
+  t.strictSame([kid.activeBatches.map(({ seq }) => seq), kid.lastUsedAt], [[0, 2], 0], 'still full')
   sendAcceptOrder(step, kid, 0, 1)
   freeSlots(step, kid, { type: 'done', seq: 2, count: 1 })
-  t.equal(kid.idleSequence, 0, 'an ordered kid is not idle')
+  t.equal(kid.lastUsedAt, 0, 'an ordered kid is not idle')
 })
 
 test('fault budget: records the first kid spawned after a backoff, which is all that a reset keeps', async (t) => {

@@ -38,7 +38,7 @@ testScripts({
       connect 1 client (the poller is not asked while orders are out); kid1 accepts 1;
       kid2 accepts 1; kid1 finishesConnection: done kid1 count=1;
       kid2 finishesConnection: done kid2 count=1;
-      turn: order kid2 to accept 1 (the turn knows of both, and takes the lastIdle)`,
+      turn: order kid2 to accept 1 (the turn knows of both, and takes the one that became idle last)`,
   ],
   'accept round: a readable event for an unwatched listener is ignored': [
     {},

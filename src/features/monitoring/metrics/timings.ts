@@ -112,7 +112,10 @@ export class LatencyHistograms implements StepObserver, StatusSource {
       case 'detach': {
         if (status.seq === PARKED_SEQ || status.count > kid.held) return
         const hold = kid.activeBatches.find(({ seq }) => seq === status.seq)
-        if (hold !== undefined) this.connectionDurations.add(now - hold.startedAt, status.count)
+        if (hold === undefined) return
+        // A record from the journal may be older than the line that started its batch.
+        const heldMs = Math.max(0, (event.recordedAt ?? now) - hold.startedAt)
+        this.connectionDurations.add(heldMs, status.count)
       }
     }
   }

@@ -4,6 +4,7 @@
  */
 
 import { durationBucketsMs } from '../../../protocol/duration-buckets.js'
+import { journalSizeBytes } from '../../../protocol/journal.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 import { eventLoopRecordBytes, monotonicOffsetMs } from '../../../system/event-loop.js'
 import { outcomesOffset, outcomesSizeBytes } from './outcomes.js'
@@ -31,6 +32,10 @@ export const entrySizeBytes = 8_192
  */
 export const eventLoopRecordEnd = entrySizeBytes + eventLoopRecordBytes
 export const entryFileSize = outcomesOffset + outcomesSizeBytes
+
+/** With the setting `hasJournal`, the file goes on with the journal. */
+export const journalOffset = entryFileSize
+export const journalEnd = journalOffset + journalSizeBytes
 
 /** Whether a built-in kid knows where requests begin and end. */
 export function recordsRequests({

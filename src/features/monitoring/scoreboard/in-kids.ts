@@ -7,12 +7,20 @@ import { closeSync, fstatSync } from 'node:fs'
 import type { KidFeature } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import { observeConnectionOutcomes } from '../../../kid/runtime/connection-outcomes.js'
+import { JournalWriter } from '../../../kid/runtime/loop/journal-writer.js'
 import { requestObservers } from '../../../kid/runtime/requests.js'
 import { mapFile } from '../../../system/descriptors.js'
-import { EventLoopRecorder } from '../../../system/event-loop.js'
+import { EventLoopRecorder, monotonicOffsetMs } from '../../../system/event-loop.js'
 import { currentConnectionContext } from '../../serving/http/async-context.js'
 import { serverHooks } from '../../serving/http/server/server-hooks.js'
-import { entryFileSize, entrySizeBytes, eventLoopRecordEnd, recordsRequests } from './entry.js'
+import {
+  entryFileSize,
+  entrySizeBytes,
+  eventLoopRecordEnd,
+  journalEnd,
+  journalOffset,
+  recordsRequests,
+} from './entry.js'
 import { createConnectionWriter } from './kid/connection-writer.js'
 import { EntryWriter, resetRequestCounts } from './kid/entry-writer.js'
 import { OutcomeWriter } from './kid/outcome-writer.js'
@@ -20,12 +28,16 @@ import { createRecorderForOlderParent, createRequestRecorder } from './kid/reque
 
 export function attach({ startupInfo, connections, loop }: KidProcess): KidFeature | undefined {
   // `cardFd` and `cardOffset` locate the entry. The names pass between releases.
-  const { cardFd, cardOffset = 0, slowAfter, serves } = startupInfo.settings
+  const { cardFd, cardOffset = 0, hasJournal, slowAfter, serves } = startupInfo.settings
   const fd = cardFd as number
   // An older parent's file is shorter, and a write beyond its end would kill the kid with SIGBUS.
-  const memory = mapFile(fd, Math.min(entryFileSize, fstatSync(fd).size - cardOffset), cardOffset)
+  const memory = mapFile(fd, Math.min(journalEnd, fstatSync(fd).size - cardOffset), cardOffset)
   closeSync(fd)
   if (memory === undefined) return undefined
+  if (hasJournal && memory.byteLength >= journalEnd) {
+    const journal = { buffer: memory, byteOffset: journalOffset, clockOffsetMs: monotonicOffsetMs }
+    loop.journal = new JournalWriter(loop, startupInfo.statusFd, journal)
+  }
   const eventLoop =
     memory.byteLength < eventLoopRecordEnd
       ? undefined

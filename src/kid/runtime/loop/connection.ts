@@ -16,6 +16,7 @@ import type { KidListener } from '../handler/handler.js'
 import { keepSlot, returnSlot } from '../scheduler/scheduler.js'
 import type * as scheduler from '../scheduler/types.js'
 import { ConnectionTimeouts, hasConnectionTimeouts } from './connection-timeouts.js'
+import type { JournalWriter } from './journal-writer.js'
 import type { KidIo } from './kid-io.js'
 import type { OverloadControl } from './overload.js'
 import type { ParkedConnections } from './parked-connections.js'
@@ -41,6 +42,7 @@ export interface ConnectionOwner {
     readonly scheduler: scheduler.Scheduler
     readonly overload: OverloadControl
     readonly statusWriter: StatusWriter
+    readonly journal?: JournalWriter | undefined
     dispatch(event: scheduler.Event): void
     requestSlot(connection: Connection, work: Work): void
   }
@@ -67,6 +69,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   hasReportedLabel = false
   hasStartedNewWork = false
   isInChangedList = false
+  recordedResume: scheduler.RecordedResume | undefined
 
   readonly listener: KidListener
   readonly parking: Parking
@@ -190,7 +193,8 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   reportRunning(): void {
     if (!this.#isUnreported) return
     this.#isUnreported = false
-    const { scheduler, statusWriter } = this.#owner.loop
+    const { scheduler, statusWriter, journal } = this.#owner.loop
+    if (journal?.recordResume(this)) return
     keepSlot(scheduler, this)
     statusWriter.scheduleReport('later')
   }
@@ -212,7 +216,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     // Synchronous work leaves the connection parked, as it was before.
     const wasSynchronous = this.#isUnreported
     this.#isUnreported = false
-    if (!returnSlot(loop.scheduler, this))
+    if (!returnSlot(loop.scheduler, this) && !loop.journal?.recordPark(this))
       loop.dispatch({ type: 'end', connection: this, wasSynchronous: this.#isStarting })
     if (!wasSynchronous) parking.checkLimit()
   }

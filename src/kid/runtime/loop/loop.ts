@@ -23,6 +23,7 @@ import type { KidListener } from '../handler/handler.js'
 import { createScheduler, isStandingOrderDue, step, takeSlot } from '../scheduler/scheduler.js'
 import type { Event, Scheduler } from '../scheduler/types.js'
 import type { Connection } from './connection.js'
+import type { JournalWriter } from './journal-writer.js'
 import type { KidIo, WatchControl } from './kid-io.js'
 import { OverloadControl } from './overload.js'
 import type { KidStartupInfo } from './startup-info.js'
@@ -65,7 +66,7 @@ interface ConnectionSink {
 export type CommandHandlers = Record<
   Exclude<
     Command['type'],
-    OrderCommand['type'] | 'ping' | 'lifo' | 'fifo' | 'deadline' | HeapCommand
+    OrderCommand['type'] | 'ping' | 'lifo' | 'fifo' | 'deadline' | 'read' | HeapCommand
   >,
   () => void
 > & { heap?(command: HeapCommand): void; deadline?(command: DeadlineCommand): void }
@@ -90,6 +91,8 @@ export class Loop {
   hadBacklog = false
   /** Set before the first order. */
   connectionSink: ConnectionSink | undefined
+  /** Set by the scoreboard, if the parent has enabled the journal. */
+  journal: JournalWriter | undefined
   readonly #startupInfo: KidStartupInfo
   readonly #handlers: CommandHandlers
   /**
@@ -158,7 +161,7 @@ export class Loop {
       switch (action.type) {
         case 'writeStatuses':
           this.statusWriter.write(action.statuses.map(formatStatus))
-          this.#titleTimer ??= this.io.setTimeout(this.#updateTitle, titleIntervalMs).unref()
+          this.scheduleTitleUpdate()
           break
         case 'reportSoon':
           this.statusWriter.scheduleReport(action.when)
@@ -281,6 +284,11 @@ export class Loop {
     return this.hadBacklog
   }
 
+  /** Call this whenever the number of active connections may have changed. */
+  scheduleTitleUpdate(): void {
+    this.#titleTimer ??= this.io.setTimeout(this.#updateTitle, titleIntervalMs).unref()
+  }
+
   readonly #updateTitle = (): void => {
     this.#titleTimer = undefined
     this.io.setTitle(formatKidTitle(this.#startupInfo, this.scheduler.activeConnectionCount))
@@ -379,6 +387,9 @@ export class Loop {
         return
       case 'deadline':
         this.#handlers.deadline?.(command)
+        return
+      case 'read':
+        this.journal?.onRead(command.count)
         return
       case 'unknown':
         // A command from a newer release.

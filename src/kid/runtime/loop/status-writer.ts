@@ -4,6 +4,7 @@
 
 import type { ReportUrgency, Scheduler } from '../scheduler/types.js'
 import { hasUnreportedChanges } from '../scheduler/unreported.js'
+import type { JournalWriter } from './journal-writer.js'
 import type { KidIo } from './kid-io.js'
 
 /** Up to this size, `writeText` needs no Buffer. It is also far below PIPE_BUF. */
@@ -19,6 +20,7 @@ const batchDelayMs = 2
 /** The part of the kid's loop that the writer uses. */
 export interface StatusSource {
   readonly scheduler: Scheduler
+  readonly journal?: JournalWriter | undefined
   /** Whether any listener has connections in its backlog. */
   isBacklogReadableCached(): boolean
   dispatch(event: { type: 'report' }): void
@@ -49,7 +51,8 @@ export class StatusWriter {
     if (this.#batchTimer !== undefined) this.#io.clearTimeout(this.#batchTimer)
     this.#batchTimer = undefined
     this.isReportUrgent = false
-    let text = ''
+    if (lines.length === 0) return
+    let text = this.#loop.journal?.takeAnnouncement() ?? ''
     for (const line of lines) {
       if (text.length + line.length > maxWriteBytes) {
         this.#io.writeText(this.#fd, text)
@@ -57,7 +60,7 @@ export class StatusWriter {
       }
       text += line
     }
-    if (text !== '') this.#io.writeText(this.#fd, text)
+    this.#io.writeText(this.#fd, text)
   }
 
   /**

@@ -17,6 +17,12 @@ export interface QueuedWork {
   isDeferred: boolean
 }
 
+/** The number and the time of a `resume` in the journal. */
+export interface RecordedResume {
+  readonly number: number
+  readonly at: number
+}
+
 /** The scheduler's state for one connection. */
 export interface ConnectionRecord {
   /** The sequence number of the order that accepted it. */
@@ -32,6 +38,8 @@ export interface ConnectionRecord {
   hasStartedNewWork: boolean
   /** Whether it is in the scheduler's `changedConnections` list. */
   isInChangedList: boolean
+  /** Set if the parent knows of its slot from the journal, and not from the pipe. */
+  recordedResume?: RecordedResume | undefined
 }
 
 export interface SchedulerRules {

@@ -44,6 +44,7 @@ export function takeUnreportedChanges(scheduler: Scheduler): Status[] {
     if (connection.runningWork > 0) lines.push({ type: 'resume', seq, count: 1 })
     connection.reportedState = connection.runningWork > 0 ? 'slot' : 'parked'
     connection.hasStartedNewWork = false
+    connection.recordedResume = undefined
   }
   scheduler.changedConnections = []
   for (const { type, seq } of lines) {

@@ -9,10 +9,14 @@ import {
   noConnections,
 } from '../../../../core/rollout/connection-evidence.js'
 import { usesBuiltinKid } from '../../../../options/serve-target.js'
+import { JournalReader } from '../../../../parent/kids/journal-reader.js'
+import type { KidProcess } from '../../../../parent/kids/kid-process.js'
 import type { KidResource } from '../../../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../../../parent/kids/spawn/kid-spec.js'
 import type { KidActivity, ParentFeature } from '../../../../parent/loop/features.js'
 import type { ServerView } from '../../../../parent/server/server-view.js'
+import { hasNoSlotLimit } from '../../../../protocol/kid-settings.js'
+import { monotonicOffsetMs } from '../../../../system/event-loop.js'
 import { openSharedMemory } from '../../../../system/files/shared-memory.js'
 import {
   type ConnectionRecord,
@@ -23,6 +27,8 @@ import {
 import {
   entryFileSize,
   entrySizeBytes,
+  journalEnd,
+  journalOffset,
   readClockStepMs,
   readEntry,
   type ScoreboardEntry,
@@ -37,6 +43,12 @@ const readBuffer = Buffer.allocUnsafe(entrySizeBytes)
 /** mmap(2) needs a multiple of the page size, which is at most this. The gaps take no memory. */
 const entryStrideBytes = 65_536
 
+/** Where a kid's entry is. Workers share their primary's file, at higher offsets. */
+interface EntryFile {
+  readonly fd: number
+  readonly offset: number
+}
+
 /**
  * Reads entries with pread rather than mapping them, so that a kid cannot crash the parent by
  * tampering with the memory.
@@ -46,10 +58,7 @@ export class Scoreboard implements ParentFeature {
   readonly onTick: () => void
   /** The failed and slow requests, as of the last call of `readTotals`. */
   readonly failedAndSlowRequests = new FailedAndSlowRequests()
-  /**
-   * The file and offset of each kid's entry. Workers share their primary's file, at higher offsets.
-   */
-  readonly #entryFileByKid = new Map<KidNumber, { readonly fd: number; readonly offset: number }>()
+  readonly #entryFileByKid = new Map<KidNumber, EntryFile>()
   /** These kids reset their counts after the warm-up, and the totals must never fall. */
   readonly #warmingKids = new Set<KidNumber>()
   /** The totals of kids that have exited. */
@@ -60,27 +69,40 @@ export class Scoreboard implements ParentFeature {
     this.onTick = createSlowRequestLog(server, (kid) => this.readEntry(kid))
   }
 
-  createKidResource({ options, identifiers }: KidSpec): KidResource | undefined {
-    if (identifiers.workerOf !== undefined)
-      return this.#createWorkerResource(identifiers.number, identifiers.workerOf)
-    const fd = usesBuiltinKid(options.serves) ? openSharedMemory(entryFileSize) : undefined
-    if (fd === undefined) return undefined
-    this.#entryFileByKid.set(identifiers.number, { fd, offset: 0 })
-    if (options.preload !== 'off') this.#warmingKids.add(identifiers.number)
-    const shared = identifiers.isPrimary && { settings: () => ({ sharedWithWorkers: ['cardFd'] }) }
-    return { fds: { cardFd: fd }, ...shared }
+  createKidResource(
+    { options, identifiers }: KidSpec,
+    process: KidProcess,
+  ): KidResource | undefined {
+    const { number, workerOf, isPrimary } = identifiers
+    if (!usesBuiltinKid(options.serves)) return undefined
+    // Otherwise the parent waits for free slots, or times each request.
+    const hasJournal = hasNoSlotLimit(options) && options.connectionTimeout === undefined
+    const size = hasJournal ? journalEnd : entryFileSize
+    const file =
+      workerOf === undefined ? createEntryFile(size) : this.#addEntryToFile(workerOf, size)
+    if (file === undefined) return undefined
+    this.#entryFileByKid.set(number, file)
+    if (hasJournal && process.pipes !== undefined) process.pipes.journal = openJournal(file)
+    const settings = {
+      ...(hasJournal && { hasJournal }),
+      ...(isPrimary && { sharedWithWorkers: ['cardFd'] }),
+    }
+    if (workerOf !== undefined)
+      return { settings: () => ({ ...settings, cardOffset: file.offset }) }
+    if (options.preload !== 'off') this.#warmingKids.add(number)
+    return { fds: { cardFd: file.fd }, settings: () => settings }
   }
 
-  #createWorkerResource(kid: KidNumber, primary: KidNumber): KidResource | undefined {
+  /** Makes room for a worker's entry in the file of its primary. */
+  #addEntryToFile(primary: KidNumber, size: number): EntryFile | undefined {
     const { fd } = this.#entryFileByKid.get(primary) ?? {}
     if (fd === undefined) return undefined
     const takenFiles = [...this.#entryFileByKid.values()].filter((file) => file.fd === fd)
     let offset = entryStrideBytes
     while (takenFiles.some((file) => file.offset === offset)) offset += entryStrideBytes
     // This extends the file, or clears the entry of an earlier worker.
-    writeSync(fd, Buffer.alloc(entryFileSize), 0, entryFileSize, offset)
-    this.#entryFileByKid.set(kid, { fd, offset })
-    return { settings: () => ({ cardOffset: offset }) }
+    writeSync(fd, Buffer.alloc(size), 0, size, offset)
+    return { fd, offset }
   }
 
   getKidActivity(kid: KidNumber): KidActivity | undefined {
@@ -187,4 +209,22 @@ export class Scoreboard implements ParentFeature {
     const bytes = this.readBytes(kid, outcomesOffset, outcomesSizeBytes)
     return bytes && readOutcomes(bytes)
   }
+}
+
+function createEntryFile(size: number): EntryFile | undefined {
+  const fd = openSharedMemory(size)
+  return fd === undefined ? undefined : { fd, offset: 0 }
+}
+
+/** The kid's pipes stop reading before its file is closed. */
+function openJournal({ fd, offset }: EntryFile): JournalReader {
+  const read = (target: Uint8Array, from: number) => {
+    try {
+      return readSync(fd, target, 0, target.length, offset + journalOffset + from) === target.length
+    } catch {
+      // EIO, if the file is on a disk because there is no memfd.
+      return false
+    }
+  }
+  return new JournalReader({ read, clockOffsetMs: monotonicOffsetMs }, () => performance.now())
 }

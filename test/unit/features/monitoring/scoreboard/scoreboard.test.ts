@@ -11,6 +11,7 @@ import {
 import { trackRequests } from '../../../../../src/features/monitoring/scoreboard/in-parent.js'
 import { resetRequestCounts } from '../../../../../src/features/monitoring/scoreboard/kid/entry-writer.js'
 import type { Scoreboard } from '../../../../../src/features/monitoring/scoreboard/parent/scoreboard.js'
+import type { KidProcess } from '../../../../../src/parent/kids/kid-process.js'
 import type { KidSpec } from '../../../../../src/parent/kids/spawn/kid-spec.js'
 import { formatMetrics } from '../../../../../src/parent/reporting/metric-rows.js'
 import { FakeClock } from '../../../../support/harness/fake-clock.js'
@@ -24,13 +25,12 @@ function setUp(t: Test) {
   const scoreboard = hooks[0] as Scoreboard
   const exit = (kid: number) => scoreboard.onEvent({ type: 'gone', kid } as ReportedEffect)
   const spawn = (number: number, numbers = {}, options: object = server.options) => {
-    const part = scoreboard.createKidResource({
-      options,
-      identifiers: { number, ...numbers },
-    } as KidSpec)
+    const spec = { options, identifiers: { number, ...numbers } } as KidSpec
+    const process = { pipes: {} } as KidProcess
+    const part = scoreboard.createKidResource(spec, process)
     t.teardown(() => exit(number))
     const settings = (part?.settings as (() => { cardOffset?: number }) | undefined)?.()
-    return { fd: part?.fds?.cardFd as number, settings }
+    return { fd: part?.fds?.cardFd as number, settings, journal: process.pipes?.journal }
   }
   const sampleAfter = (ms: number) => {
     clock.advance(ms)
@@ -47,7 +47,7 @@ test("Scoreboard: cluster workers share their primary's file, which closes when 
   const { scoreboard, spawn, exit } = setUp(t)
   const { fd, settings } = spawn(1, { isPrimary: true })
   t.strictSame(settings, { sharedWithWorkers: ['cardFd'] })
-  t.equal(spawn(8).settings, undefined)
+  t.strictSame(spawn(8).settings, {})
   t.equal(spawn(9, {}, { serves: { kind: 'server' } }).fd, undefined, 'a foreign kid has no file')
   t.equal(spawn(10, { workerOf: 9 }).settings, undefined)
   const spawnWorker = (number: number) => spawn(number, { workerOf: 1 }).settings?.cardOffset
