@@ -15,6 +15,7 @@ import { fuzzingRows } from './scenarios/fuzzing.js'
 import { hiddenDeathRows } from './scenarios/hidden-exits.js'
 import { hostileLineRows } from './scenarios/hostile-lines.js'
 import { identityRows } from './scenarios/identity.js'
+import { journalRows } from './scenarios/journal.js'
 import { misbehaviorRows } from './scenarios/misbehaving-kids.js'
 import { restartRows } from './scenarios/restarts.js'
 import { sharedListenerRows } from './scenarios/shared-listeners.js'
@@ -36,6 +37,7 @@ export const rows: readonly Row[] = [
   ...strayProcessRows,
   ...misbehaviorRows,
   ...hostileLineRows,
+  ...journalRows,
   ...fuzzingRows,
   ...sharedListenerRows,
   ...acceptErrorRows,

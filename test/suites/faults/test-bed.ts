@@ -158,8 +158,8 @@ async function whenReady(server: Server): Promise<Server> {
 const faultHandlerPath = fileURLToPath(new URL('./handler.js', import.meta.url))
 
 function withDefaultOptions(options: PreforkerOptions): PreforkerOptions {
-  const { handler, program, kid, server } = options
-  const hasOwnHandler = [handler, program, kid, server].some((each) => each !== undefined)
+  const { app, handler, program, kid, server } = options
+  const hasOwnHandler = [app, handler, program, kid, server].some((each) => each !== undefined)
   const defaults = { logLevel: 'debug', listen: defaultAddress } as const
   return { ...defaults, ...(hasOwnHandler ? {} : { handler: faultHandlerPath }), ...options }
 }
