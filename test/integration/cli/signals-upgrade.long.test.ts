@@ -81,6 +81,8 @@ test('SIGUSR2: a new parent takes over, or the old one continues, and no client 
   const { parent } = server
   const kids = server.kids.sort()
   const brokenSource = "throw new Error('I am broken')\n"
+  // With a good handler, the new parent could be up before a delayed test has signalled it.
+  const neverLoadsSource = 'await new Promise(() => setInterval(() => {}, 1000))\n'
   for (const [failures, [text, signal, reason]] of (
     [
       [
@@ -88,8 +90,8 @@ test('SIGUSR2: a new parent takes over, or the old one continues, and no client 
         undefined,
         /exit code 3 before it was up: no kid can start: .*; this parent keeps/,
       ],
-      [storeHandler('four'), 'SIGKILL', /ended by SIGKILL before it was up/],
-      [storeHandler('four'), 'SIGSTOP', /did not start within 9000 ms; this parent keeps serving/],
+      [neverLoadsSource, 'SIGKILL', /ended by SIGKILL before it was up/],
+      [neverLoadsSource, 'SIGSTOP', /did not start within 9000 ms; this parent keeps serving/],
     ] as const
   ).entries()) {
     deploy.write(text)
@@ -107,6 +109,7 @@ test('SIGUSR2: a new parent takes over, or the old one continues, and no client 
   }
   t.match(server.run.stderr, /preforkd: no kid can start: .*I am broken/)
 
+  deploy.write(storeHandler('four'))
   server.signal('SIGUSR2')
   await server.waitForVersion('four')
   await waitUntil(() => !isAlive(parent), 'the old parent to end')

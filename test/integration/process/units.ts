@@ -2,7 +2,7 @@
 
 import { copyFileSync } from 'node:fs'
 import type { Test } from 'tap'
-import { fetchJson } from '../../support/clients/http.js'
+import { Connection, fetchJson } from '../../support/clients/http.js'
 import { Traffic } from '../../support/clients/traffic.js'
 import { DeployDirectory } from '../../support/harness/deploy.js'
 import { waitUntil } from '../../support/harness/processes.js'
@@ -93,11 +93,23 @@ export class ForkingServer {
     matches = (_: ResponderIdentity) => true,
   ): Promise<ResponderIdentity[]> {
     const responders = new Map<number, ResponderIdentity>()
-    await waitUntil(async () => {
-      const identity = await this.ask()
-      if (matches(identity)) responders.set(identity.pid, identity)
-      return responders.size === count
-    }, `${count} processes to answer`)
+    // `pick` only decides among equally loaded kids, and one may have the keep-alive traffic. So
+    // each process that has answered keeps that connection, and is not the least loaded again.
+    const connections: Connection[] = []
+    try {
+      await waitUntil(async () => {
+        const connection = new Connection(this.#target)
+        connections.push(connection)
+        const { failed, text } = await connection.request()
+        if (failed !== undefined) throw new Error(`the request has failed: ${failed}`)
+        const identity: ResponderIdentity = JSON.parse(text)
+        if (matches(identity)) responders.set(identity.pid, identity)
+        else connection.disconnect()
+        return responders.size === count
+      }, `${count} processes to answer`)
+    } finally {
+      for (const connection of connections) connection.disconnect()
+    }
     return [...responders.values()].sort((a, b) => a.instance.localeCompare(b.instance))
   }
 
