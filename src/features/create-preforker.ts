@@ -16,6 +16,7 @@ import type { AdminInputs } from './admin/inputs.js'
 import { openAccessLog } from './monitoring/access-log/in-parent.js'
 import { supportAutoscaling } from './monitoring/autoscaling/in-parent.js'
 import { openLog } from './monitoring/logs/in-parent.js'
+import { shareStdoutWithKids } from './monitoring/logs/inherited-stdout.js'
 import { passColorsToKids } from './monitoring/logs/kid-colors.js'
 import { OverloadLog } from './monitoring/logs/overload/overload-log.js'
 import { limitMemory } from './monitoring/memory/in-parent.js'
@@ -100,6 +101,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     admin,
     watchFiles(server),
     passColorsToKids(server),
+    shareStdoutWithKids(server),
     ...scoreboard.hooks,
     stacks,
     messages,

@@ -79,8 +79,10 @@ export interface KidSettings extends Pick<Options, OptionNamesReadBy<'kid'>>, Cr
   readonly primaryPid?: number | undefined
   /** For a worker: the Node.js flags that the app has set for it. */
   readonly workerExecArgv?: readonly string[]
-  /** For a worker: those of stdout and stderr that do not lead to the parent. */
+  /** Those of stdout and stderr that do not lead to the parent. */
   readonly redirectedFds?: readonly number[]
+  /** Whether stdout is the parent's own. */
+  readonly inheritsStdout?: boolean
   /**
    * For a worker: the descriptor of its first listener; undefined if its unit had closed them all.
    */

@@ -8,7 +8,8 @@ import { setNonBlocking } from '../../system/descriptors.js'
  * Node.js buffers in memory whatever a full pipe does not accept, and `process.exit()` discards
  * that buffer: after a 64 kB burst of output, the app's last error would be lost. The buffer is
  * also unbounded. The parent never stops reading, even if its own log is stuck, so a blocking write
- * waits only briefly. But the pipes of a `silent` cluster worker may have no reader.
+ * waits only briefly. But an inherited stdout, or the pipes of a `silent` cluster worker, may have
+ * no reader.
  */
 export function makeStdioBlocking({
   primaryPid,

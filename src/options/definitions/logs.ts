@@ -37,10 +37,10 @@ export const logOptionDefinitions = {
     consumers: ['parent', 'kid'],
   },
   kidOutput: {
-    kind: choiceKind(['log', 'raw']),
+    kind: choiceKind(['log', 'raw', 'inherit']),
     default: 'log',
     description:
-      "Whether each line of a kid's stdout and stderr becomes a log record, or is passed through unchanged.",
+      "Whether each line of a kid's stdout and stderr becomes a log record, or is passed through unchanged. With inherit, kids write directly to the parent's stdout.",
     consumers: ['parent'],
     excludedBy: [{ options: ['log'], reason: 'your own logger accepts only records' }],
     isIgnoredByCheck: true,

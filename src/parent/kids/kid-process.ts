@@ -107,7 +107,7 @@ export class KidProcess {
     const openPipe =
       launcher?.open ?? (identityOf(options)?.differsFromParent ? openGuardedPipe : openPlainPipe)
     const settings = {
-      isRaw: options.kidOutput === 'raw',
+      isRaw: options.kidOutput !== 'log',
       onError: on.onOutputError,
       onPipeLeftOpen: on.onOutputLeftOpen,
     }

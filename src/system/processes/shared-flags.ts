@@ -96,3 +96,12 @@ function spawnAndRestoreFlags<Child>(
     for (const [fd, flags] of savedFlags) if (flags >= 0) binding.setStatusFlags(fd, flags)
   }
 }
+
+/**
+ * For a stdout that kids share, so that a stalled reader blocks none of them. libuv clears the flag
+ * for all of them in each spawn that passes it on. Does nothing if stdout is closed.
+ */
+export function makeStdoutNonBlocking(): void {
+  const flags = binding.getStatusFlags(1)
+  if (flags >= 0) binding.setStatusFlags(1, flags | binding.O_NONBLOCK)
+}

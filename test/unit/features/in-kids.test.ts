@@ -23,6 +23,7 @@ test('kid features: a setting loads its feature only in the kids that can use it
     [handler('tcp'), handler('http'), 1],
     [handler('tcp'), handler('scgi'), 1],
     [handler('tcp'), { blocking: 'on' }, 1],
+    [app, { inheritsStdout: true }, 1],
     [program, { debugger: {} }, 1],
   ] as const) {
     const difference = featuresOf({ ...kid, ...setting }).length - featuresOf(kid).length

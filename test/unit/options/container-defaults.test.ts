@@ -25,5 +25,6 @@ test('container: changes four defaults, and explicit options win', async (t) => 
   } as const
   t.strictSame(parse({ container: 'on', ...explicit }), parse(explicit))
   t.has(parse({ container: 'on', drainGrace: '20s' }), { drainGrace: 20_000, stopTimeout: 9_000 })
-  t.equal(parse({ container: 'on', kidOutput: 'raw' }).logFile, undefined)
+  for (const kidOutput of ['raw', 'inherit'] as const)
+    t.equal(parse({ container: 'on', kidOutput }).logFile, undefined)
 })

@@ -11,7 +11,7 @@ export function passColorsToKids({ reporter }: ServerView): ParentFeature {
   return {
     createKidResource({ options }) {
       // Raw output goes to the parent's stdout, and the log to its stderr.
-      const isShown = reporter.log.hasColors && (options.kidOutput !== 'raw' || isatty(1))
+      const isShown = reporter.log.hasColors && (options.kidOutput === 'log' || isatty(1))
       const forceColor = isShown && forceColorByColorDepth[WriteStream.prototype.getColorDepth()]
       return forceColor ? { settings: () => ({ forceColor }) } : undefined
     },

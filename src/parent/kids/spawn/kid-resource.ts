@@ -14,6 +14,8 @@ export interface KidResource {
   readonly fds?: Readonly<Record<string, number>>
   /** Further fds to pass, which have no key in the settings. */
   readonly unnamedFds?: readonly number[]
+  /** The kid's stdout, instead of its output pipe. */
+  readonly stdoutFd?: number
   /** Node.js flags, for our own kids. */
   readonly nodeFlags?: readonly string[]
   env?(toKidFd: ParentToKidFd): NodeJS.ProcessEnv

@@ -36,7 +36,8 @@ export function launchKid(
   const { options, listeners, files, release } = spec
   const descriptors = [
     'ignore' as const,
-    ...outputFds,
+    resources.find(({ stdoutFd }) => stdoutFd !== undefined)?.stdoutFd ?? outputFds[0],
+    outputFds[1],
     ...listeners.map(({ fd, successor }) => successor?.fd ?? fd),
     ...resources.flatMap(({ fds = {}, unnamedFds = [] }) => [...Object.values(fds), ...unnamedFds]),
   ]

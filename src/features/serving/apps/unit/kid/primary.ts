@@ -92,7 +92,8 @@ export class UnitPrimary extends UnitMember {
     const variables = { NODE_APP_INSTANCE: String(index), ...env }
     let worker: Worker
     try {
-      worker = spawnWorker(plan, pipes, this.#inheritedFds(), variables)
+      const { inheritsStdout } = this.kid.startupInfo.settings
+      worker = spawnWorker(plan, pipes, this.#inheritedFds(), variables, inheritsStdout)
     } catch (error) {
       this.#reportExit(plan.kid, { code: null, signal: null, isCrash: false, isReplaced: false })
       throw error

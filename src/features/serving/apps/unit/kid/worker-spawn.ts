@@ -10,7 +10,10 @@ import {
 import { environmentNames as names } from '../../../../../protocol/limits.js'
 import { bundleFd } from '../../../../../system/native-files.js'
 import { kidFileOffsets } from '../../../../../system/processes/kid-files.js'
-import { spawnKeepingFlags } from '../../../../../system/processes/shared-flags.js'
+import {
+  makeStdoutNonBlocking,
+  spawnKeepingFlags,
+} from '../../../../../system/processes/shared-flags.js'
 import type { WorkerPlan } from '../protocol.js'
 
 /** Saved before the app or a library can replace it. */
@@ -33,21 +36,24 @@ export function workerStdio(): unknown[] {
   return Array.from({ length: Math.max(3, stdio.length) }, (_, fd) => stdio[fd])
 }
 
-/** Whether an entry of `stdio` is the primary's stdout or stderr, by name, number or stream. */
-function isPrimaryOutput(entry: unknown): boolean {
-  const target = (entry as { fd?: number } | null | undefined)?.fd ?? entry
-  return target === 'inherit' || target === 1 || target === 2
+/** The primary's fd behind a worker's `fd`, if `stdio` gives it by name, number or stream. */
+function findPrimaryFd(stdio: readonly unknown[], fd: number): unknown {
+  const target = (stdio[fd] as { fd?: number } | null | undefined)?.fd ?? stdio[fd]
+  return target === 'inherit' ? fd : target
 }
 
 /**
  * `pipes` are the worker's ends of the plan's pipes. `env` is the app's argument to `fork()`.
+ * `inheritsStdout` is the primary's setting.
  */
 export function spawnWorker(
   plan: WorkerPlan,
   pipes: readonly number[],
   inheritedFds: InheritedFds,
   env: object,
+  inheritsStdout = false,
 ): Worker {
+  const fdsToParent: readonly unknown[] = inheritsStdout ? [2] : [1, 2]
   const stdio = [...workerStdio(), ...pipes]
   const inheritFd = (fd: number) => stdio.push(fd) - 1
   const inheritAll = (fds: Readonly<Record<string, number>>) =>
@@ -70,7 +76,8 @@ export function spawnWorker(
     }),
     firstListenerFd,
     workerExecArgv: execArgv,
-    redirectedFds: [1, 2].filter((fd) => !isPrimaryOutput(stdio[fd])),
+    redirectedFds: [1, 2].filter((fd) => !fdsToParent.includes(findPrimaryFd(stdio, fd))),
+    inheritsStdout: inheritsStdout && findPrimaryFd(stdio, 1) === 1,
   }
   const isDebugged = inspectPort !== undefined || execArgv.some((arg) => /^--inspect/.test(arg))
   const inspectorFlags = isDebugged ? [] : plan.inspectorFlags
@@ -88,9 +95,11 @@ export function spawnWorker(
     [kidSettingsEnvName]: JSON.stringify(settings),
     [primaryPidEnvName]: String(process.pid),
   }
-  return spawnKeepingFlags({ ...cluster.settings, stdio }, (extra) =>
+  const worker = spawnKeepingFlags({ ...cluster.settings, stdio }, (extra) =>
     forkWithSettings({ ...overrides, ...extra }, variables),
   )
+  if (inheritsStdout) makeStdoutNonBlocking()
+  return worker
 }
 
 /**
