@@ -109,7 +109,10 @@ const noTelemetry = {
 
 const outputName = 'output.log'
 
-const fifoFlags = ['--queue-order', 'fifo']
+const flagsByServer: Partial<Record<Server, readonly string[]>> = {
+  fifo: ['--queue-order', 'fifo'],
+  inherit: ['--kid-output', 'inherit'],
+}
 
 /** The arguments that tell preforkd what its kids run. */
 function kidArguments({ kid, handler }: AppSpec, port: number): string[] {
@@ -146,6 +149,7 @@ function commandsOf(
     case 'preforkd':
     case 'before':
     case 'fifo':
+    case 'inherit':
     case 'own-log':
       return {
         start: [
@@ -153,7 +157,7 @@ function commandsOf(
           '--kids',
           `${workers}`,
           ...flags,
-          ...(server === 'fifo' ? fifoFlags : []),
+          ...(flagsByServer[server] ?? []),
           ...kidArguments(spec, port),
         ],
         reload: (pid) => [preforkdCli, 'reload', '--pid', `${pid}`],

@@ -9,6 +9,7 @@ export const serverNames = {
   handler: 'Default pool, handler',
   before: 'preforkd, other build',
   fifo: 'preforkd with fifo',
+  inherit: 'preforkd, inherited stdout',
   'own-log': 'preforkd, own log file',
   'cluster-rr': 'node:cluster',
   'cluster-none': 'SCHED_NONE',

@@ -91,6 +91,7 @@ export const releases = {
 
 export const ordinaryServers: readonly Server[] = [
   ...measuredServers.filter((server) => server !== 'watt'),
+  'inherit',
   'own-log',
 ]
 

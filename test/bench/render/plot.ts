@@ -48,6 +48,7 @@ const styles: Record<Server, { readonly color: string; readonly marker: string }
   'cluster-tick': cross,
   minimal: cross,
   fifo: cross,
+  inherit: cross,
   'own-log': cross,
   default: cross,
   handler: cross,
