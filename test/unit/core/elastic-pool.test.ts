@@ -38,7 +38,7 @@ test('minSpare: while spares are missing, the pool grows by 1, 2, 4 ... kids per
   for (let second = 0; second < 5; second++) {
     const before = scenario.counters.spawns
     scenario.now = Math.max(scenario.now + 1, scenario.state.pool.spawnRate.endsAt)
-    while (scenario.turn().some(({ type }) => type === 'again'));
+    scenario.runTurns()
     startPendingKids(scenario)
     growthSteps.push(scenario.counters.spawns - before)
   }

@@ -21,14 +21,10 @@ function countServingKids(scenario: Scenario): number {
   return scenario.poolSnapshot.stayingCount - scenario.poolSnapshot.startingCount
 }
 
-function runTurns(scenario: Scenario): void {
-  while (scenario.turn().some(({ type }) => type === 'again'));
-}
-
 /** Advances time in one-second steps, bringing pending kids up and reaping exiting ones. */
 function settle(scenario: Scenario, seconds = 20): void {
   for (let i = 0; i < seconds; i++) {
-    runTurns(scenario)
+    scenario.runTurns()
     for (const kid of scenario.kidsInState('pending')) scenario.receiveLine(kid, 'idle 1')
     for (const kid of scenario.kidsInState('leaving')) {
       while (scenario.kid(kid).held > 0) scenario.finishConnection(kid)
@@ -42,11 +38,11 @@ function settle(scenario: Scenario, seconds = 20): void {
 test('reload: is reported as stuck if new kids keep dying, and the next one replaces all kids', async (t) => {
   const scenario = fixedPool(3, { reloadStep: 1 })
   reload(scenario)
-  runTurns(scenario)
+  scenario.runTurns()
   scenario.receiveLine(4, 'idle 1')
   const stuckReports: number[] = []
   for (let deaths = 1; deaths <= 4; deaths++) {
-    runTurns(scenario)
+    scenario.runTurns()
     const [kid = 0] = scenario.kidsInState('pending')
     for (const effect of ofType(scenario.reap(kid), 'reloadStuck'))
       stuckReports.push(deaths, effect.kid)
@@ -55,7 +51,7 @@ test('reload: is reported as stuck if new kids keep dying, and the next one repl
   t.same(scenario.kidsInState('idle'), [2, 3, 4], 'old and new kids serve')
 
   reload(scenario)
-  runTurns(scenario)
+  scenario.runTurns()
   t.equal(ofType(scenario.reap(scenario.kidsInState('pending')[0] ?? 0), 'reloadFailed').length, 1)
   t.equal(scenario.state.generations.current, 2)
   t.same(scenario.kidsInState('idle'), [2, 3, 4], 'a failed reload changes nothing')
@@ -71,7 +67,7 @@ test('reload: if a new kid dies before any is up, the old generation keeps servi
   const scenario = fixedPool(3)
   const before = scenario.state.settings
   reload(scenario, { stopTimeout: 5 })
-  runTurns(scenario)
+  scenario.runTurns()
   const effects = scenario.reap(5)
   t.same(
     ofType(effects, 'reloadFailed').map(({ generation, kid }) => [generation, kid]),
@@ -99,7 +95,7 @@ test('reload: if a new kid dies before any is up, the old generation keeps servi
 test('reload: a new kid that misses readyTimeout fails the reload', async (t) => {
   const scenario = fixedPool(1)
   reload(scenario, { readyTimeout: 1_000 })
-  runTurns(scenario)
+  scenario.runTurns()
   t.same(
     ofType(scenario.advance(1_001), 'kill').map(({ reason }) => reason),
     ['ready timeout'],
@@ -110,7 +106,7 @@ test('reload: a new kid that misses readyTimeout fails the reload', async (t) =>
 test('reload: a second reload is ignored while the first has no kid up', async (t) => {
   const scenario = fixedPool(2)
   reload(scenario)
-  runTurns(scenario)
+  scenario.runTurns()
   reload(scenario, { acceptTimeout: 7 })
   t.equal(scenario.state.generations.current, 2)
   t.not(scenario.state.settings.acceptTimeout, 7)
@@ -128,7 +124,7 @@ test('reload: a busy elastic pool is replaced at its current size', async (t) =>
   scenario.arriveAndTurn(5)
   for (let kid = 1; kid <= 5; kid++) scenario.answerOrder(kid, 1)
   reload(scenario, { startKids: 1 })
-  runTurns(scenario)
+  scenario.runTurns()
   t.equal(scenario.poolSnapshot.startingCount, 5)
   settle(scenario)
   t.equal(scenario.state.rollout, undefined)
@@ -166,7 +162,7 @@ test('reload: to a smaller pool retires the surplus old kids one per second', as
 test('reload: works normally after the server was parked during the previous one', async (t) => {
   const scenario = fixedPool(2)
   reload(scenario, { stopTimeout: 7 })
-  runTurns(scenario)
+  scenario.runTurns()
   scenario.dispatch({ type: 'park' })
   t.equal(
     scenario.state.generations.current,
@@ -186,7 +182,7 @@ for (const graceful of [true, false]) {
   test(`reload: ends without a result in a ${graceful ? 'graceful' : 'quick'} stop`, async (t) => {
     const scenario = fixedPool(2)
     reload(scenario)
-    runTurns(scenario)
+    scenario.runTurns()
     scenario.stop(graceful)
     const effects = scenario.turn()
     for (const kid of [...scenario.state.kids.keys()]) effects.push(...scenario.reap(kid))

@@ -21,7 +21,7 @@ function withEndlessConnection(changes: Partial<CoreSettings> = {}): Scenario {
 /** Replaces all kids. Returns the draining kids that still have a connection. */
 function reload(scenario: Scenario): number[] {
   scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
-  while (scenario.turn().some(({ type }) => type === 'again'));
+  scenario.runTurns()
   for (const kid of scenario.kidsInState('pending')) scenario.receiveLine(kid, 'idle 1')
   for (const kid of scenario.kidsInState('leaving'))
     if (scenario.kid(kid).held === 0) scenario.reap(kid)

@@ -84,21 +84,21 @@ t.test('memory: heaps that could outgrow the limit get a smaller old space', asy
 
 const elasticSettings = { startKids: 2, maxKids: 16, minKids: 0, minSpare: 1, maxSpare: 4 }
 
-/** Runs enough turns for any burst of spawns. */
-function runTurns(scenario: Scenario) {
+/** Unlike `runTurns`, this goes on after a burst of spawns, to show what later turns report. */
+function runManyTurns(scenario: Scenario) {
   return Array.from({ length: 20 }, () => scenario.turn()).flat()
 }
 
 /** Brings pending kids up until there are none left. Returns all effects. */
 function startAllKids(scenario: Scenario) {
-  const effects = runTurns(scenario)
+  const effects = runManyTurns(scenario)
   for (
     let pendingKids = scenario.kidsInState('pending');
     pendingKids.length > 0;
     pendingKids = scenario.kidsInState('pending')
   ) {
     for (const kid of pendingKids) effects.push(...scenario.receiveLine(kid, 'idle 1'))
-    effects.push(...runTurns(scenario))
+    effects.push(...runManyTurns(scenario))
   }
   return effects
 }
@@ -108,14 +108,14 @@ t.test('memory: limits the growth of the pool, which is reported once', async (t
   scenario.dispatch({ type: 'memory', memory: memoryReading(640, 80, 2) })
   scenario.arriveAndTurn(2)
   for (const kid of [1, 2]) scenario.answerOrder(kid, 1)
-  const effects = [...scenario.arrive(40), ...runTurns(scenario)]
+  const effects = [...scenario.arrive(40), ...runManyTurns(scenario)]
   t.equal(scenario.state.kids.size, 5)
   t.same(
     ofType(effects, 'memoryShort').map(({ kids }) => kids),
     [5],
   )
   scenario.dispatch({ type: 'memory', memory: undefined })
-  runTurns(scenario)
+  runManyTurns(scenario)
   t.equal(scenario.state.kids.size, 16, 'only maxKids applies without a memory limit')
 })
 
@@ -130,10 +130,10 @@ t.test(
   async (t) => {
     const scenario = new Scenario({ ...elasticSettings, startKids: 4 })
     scenario.dispatch({ type: 'memory', memory: memoryReading(320, 0) })
-    t.equal(ofType(runTurns(scenario), 'spawn').length, 1)
+    t.equal(ofType(runManyTurns(scenario), 'spawn').length, 1)
     scenario.receiveLine(1, 'idle 1')
     scenario.dispatch({ type: 'memory', memory: memoryReading(320, 40) })
-    const effects = runTurns(scenario)
+    const effects = runManyTurns(scenario)
     t.equal(ofType(effects, 'spawn').length, 3)
     t.same(ofType(effects, 'memoryShort'), [])
   },

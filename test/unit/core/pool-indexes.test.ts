@@ -16,14 +16,10 @@ function elasticPool(changes: Partial<CoreSettings> = {}): Scenario {
   return Scenario.ready({ minKids: 0, minSpare: 1, maxSpare: 4, maxKids: 64, ...changes })
 }
 
-function runTurns(scenario: Scenario): void {
-  while (scenario.turn().some(({ type }) => type === 'again'));
-}
-
 /** Advances time, bringing all pending kids up and reaping all exiting ones. */
 function settle(scenario: Scenario): void {
   for (let i = 0; i < 30; i++) {
-    runTurns(scenario)
+    scenario.runTurns()
     for (const number of scenario.kidsInState('pending')) scenario.receiveLine(number, 'idle 1')
     for (const number of [...scenario.kidsInState('leaving'), ...scenario.kidsInState('killed')])
       scenario.reap(number)
@@ -67,14 +63,14 @@ test('kid index: the initial kids are numbered from 0', async (t) => {
 test('kid index: the replacement of a dead kid inherits its index', async (t) => {
   const scenario = fixedPool(3)
   scenario.reap(2)
-  runTurns(scenario)
+  scenario.runTurns()
   t.strictSame(indexByKid(scenario), { 1: 0, 3: 2, 4: 1 })
 })
 
 test('kid index: after a reload, the new kids have the same indexes as the old ones', async (t) => {
   const scenario = fixedPool(3)
   scenario.dispatch({ type: 'reload', settings: { ...scenario.state.settings, reloadStep: 3 } })
-  runTurns(scenario)
+  scenario.runTurns()
   t.strictSame(indexByKid(scenario), { 1: 0, 2: 1, 3: 2, 4: 0, 5: 1, 6: 2 })
   settle(scenario)
   t.strictSame(indexByKid(scenario), { 4: 0, 5: 1, 6: 2 })
@@ -83,20 +79,20 @@ test('kid index: after a reload, the new kids have the same indexes as the old o
 test('kid index: after a failed reload, the old kids keep their indexes, without duplicates', async (t) => {
   const scenario = fixedPool(3)
   scenario.dispatch({ type: 'reload', settings: { ...scenario.state.settings, reloadStep: 3 } })
-  runTurns(scenario)
+  scenario.runTurns()
   scenario.reap(4)
   for (const kid of [5, 6]) scenario.reap(kid)
-  runTurns(scenario)
+  scenario.runTurns()
   t.strictSame(indexByKid(scenario), { 1: 0, 2: 1, 3: 2 })
   scenario.reap(1)
-  runTurns(scenario)
+  scenario.runTurns()
   t.strictSame(indexByKid(scenario), { 2: 1, 3: 2, 7: 0 })
 })
 
 test('kid index: a recycled kid that still serves has the same index as its successor', async (t) => {
   const scenario = fixedPool(2)
   scenario.dispatch({ type: 'recycle', kid: 1, reason: 'maxRss: 300 MB' })
-  runTurns(scenario)
+  scenario.runTurns()
   t.strictSame(indexByKid(scenario), { 1: 0, 2: 1, 3: 0 })
   settle(scenario)
   t.strictSame(indexByKid(scenario), { 2: 1, 3: 0 })
@@ -115,7 +111,7 @@ test('kid index 0: its kid is replaced after a death, even if there are enough s
   settle(scenario)
   t.strictSame(indexByKid(scenario), { 1: 0, 3: 2 }, 'a kid with another index is not replaced')
   scenario.reap(1)
-  runTurns(scenario)
+  scenario.runTurns()
   t.strictSame(indexByKid(scenario), { 3: 2, 4: 0 })
 })
 
@@ -131,7 +127,7 @@ test('kid index 0: no kid is spawned for it after a failed reload if an old kid 
   const scenario = elasticPool({ startKids: 3 })
   settle(scenario)
   scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
-  runTurns(scenario)
+  scenario.runTurns()
   scenario.reap(4)
   settle(scenario)
   t.strictSame(indexByKid(scenario), { 1: 0, 2: 1, 3: 2 })
@@ -154,7 +150,7 @@ test('kid index 0: an on-demand pool neither keeps nor spawns a kid for it', asy
     startKids: 2,
   })
   scenario.reap(1)
-  runTurns(scenario)
+  scenario.runTurns()
   t.strictSame(indexByKid(scenario), { 2: 1 })
   settle(scenario)
   t.strictSame(indexByKid(scenario), {})

@@ -117,7 +117,7 @@ test('maxConnections: a reload also drains a kid that is near its limit', async 
   scenario.turn()
   scenario.receiveLine(2, 'idle 1')
   scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
-  while (scenario.turn().some(({ type }) => type === 'again'));
+  scenario.runTurns()
   for (const kid of scenario.kidsInState('pending')) scenario.receiveLine(kid, 'idle 1')
   scenario.advance(2_000)
   t.same(scenario.kidsInState('leaving'), [1, 2])

@@ -7,12 +7,8 @@ import { ofType, Scenario } from './scenario.js'
 function reloadingPool(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
   const scenario = Scenario.ready({ startKids: kids, maxKids: kids, minKids: kids, ...changes })
   scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
-  runTurns(scenario)
+  scenario.runTurns()
   return scenario
-}
-
-function runTurns(scenario: Scenario): void {
-  while (scenario.turn().some(({ type }) => type === 'again'));
 }
 
 for (const [kids, reloadStep, atOnce] of [
@@ -34,7 +30,7 @@ for (const [kids, reloadStep, atOnce] of [
       const effects = scenario.receiveLine(nextKid, 'idle 1')
       drainedKids.push(...ofType(effects, 'leave').map(({ kid }) => kid))
       t.equal(ofType(effects, 'reloaded').length, nextKid === 2 * kids ? 1 : 0)
-      runTurns(scenario)
+      scenario.runTurns()
       t.ok(scenario.poolSnapshot.stayingCount <= kids + atOnce)
       t.equal(
         scenario.poolSnapshot.stayingCount - scenario.poolSnapshot.startingCount,
@@ -54,7 +50,7 @@ t.test(
     t.same(scenario.kidsInState('pending'), [9, 10])
     t.equal(ofType(scenario.reap(9), 'reloadFailed').length, 1)
     scenario.reap(10)
-    runTurns(scenario)
+    scenario.runTurns()
     t.same(scenario.kidsInState('idle'), [1, 2, 3, 4, 5, 6, 7, 8])
     t.equal(scenario.counters.spawns, 10)
   },
@@ -63,10 +59,10 @@ t.test(
 t.test('reloadStep: old kids that die during the reload are replaced immediately', async (t) => {
   const scenario = reloadingPool(8)
   scenario.receiveLine(9, 'idle 1')
-  runTurns(scenario)
+  scenario.runTurns()
   t.equal(scenario.kidsInState('pending').length, 2)
   for (const kid of scenario.kidsInState('idle').slice(0, 5)) scenario.reap(kid)
-  runTurns(scenario)
+  scenario.runTurns()
   t.equal(scenario.poolSnapshot.stayingCount, 8)
 })
 
@@ -78,7 +74,7 @@ t.test(
     t.equal(scenario.kidsInState('pending').length, 1)
     scenario.arriveAndTurn(20)
     for (let kid = 1; kid <= 4; kid++) scenario.answerOrder(kid, 1)
-    runTurns(scenario)
+    scenario.runTurns()
     t.equal(scenario.poolSnapshot.stayingCount, 12)
   },
 )
@@ -93,10 +89,10 @@ t.test('reloadStep: if memory is short, the reload waits only for old kids to ex
     kidAverageBytes: 50e6,
   }
   for (const kid of [9, 10]) scenario.receiveLine(kid, 'idle 1')
-  runTurns(scenario)
+  scenario.runTurns()
   t.same(scenario.kidsInState('pending'), [])
   const [first = 0] = scenario.kidsInState('leaving')
   scenario.reap(first)
-  runTurns(scenario)
+  scenario.runTurns()
   t.same(scenario.kidsInState('pending'), [11], 'one new kid for each that has exited')
 })

@@ -13,20 +13,16 @@ function inPlace(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
   return Scenario.ready({ ...poolSizes, reloadStep: 0, ...changes })
 }
 
-function runTurns(scenario: Scenario): void {
-  while (scenario.turn().some(({ type }) => type === 'again'));
-}
-
 function reload(scenario: Scenario, changes: Partial<CoreSettings> = {}): void {
   scenario.dispatch({ type: 'reload', settings: { ...scenario.state.settings, ...changes } })
-  runTurns(scenario)
+  scenario.runTurns()
 }
 
 t.test('reloadStep 0: an empty pool retries every second, even after many failures', async (t) => {
   const scenario = inPlace(1)
   reload(scenario)
   scenario.reap(1)
-  runTurns(scenario)
+  scenario.runTurns()
   let tries = 0
   for (let second = 0; second < 60; second++) {
     for (const kid of scenario.kidsInState('pending')) scenario.reap(kid)
@@ -51,12 +47,12 @@ for (const [condition, replace] of Object.entries({
     async (t) => {
       const scenario = inPlace(1)
       replace(scenario)
-      runTurns(scenario)
+      scenario.runTurns()
       scenario.advance(3_000)
       t.same([...scenario.state.kids.keys()], [1])
       t.notSame(scenario.states(), ['idle'])
       scenario.reap(1)
-      runTurns(scenario)
+      scenario.runTurns()
       t.same(scenario.kidsInState('pending'), [2])
     },
   )
@@ -71,11 +67,11 @@ t.test(
       scenario.arriveAndTurn()
       scenario.answerOrder(1, 1)
       scenario.finishConnection(1)
-      runTurns(scenario)
+      scenario.runTurns()
     }
     t.same(scenario.states(), ['leaving'])
     scenario.reap(1)
-    runTurns(scenario)
+    scenario.runTurns()
     t.same(scenario.states(), ['pending'])
   },
 )
@@ -153,11 +149,11 @@ for (const reloadStep of [1, 'all'] as const) {
           settings: { ...settings, reloadStep },
           drainsFirst: true,
         })
-        runTurns(scenario)
+        scenario.runTurns()
         scenario.advance(3_000)
         t.strictSame(scenario.states(), ['leaving'])
         scenario.reap(1)
-        runTurns(scenario)
+        scenario.runTurns()
         for (const kid of scenario.kidsInState('pending')) {
           if (outcome === 'fails') scenario.reap(kid)
           else scenario.receiveLine(kid, 'idle 1')

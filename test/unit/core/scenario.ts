@@ -171,6 +171,12 @@ export class Scenario {
     return this.dispatch({ type: 'turn', backlogLengths: this.depths() })
   }
 
+  /** Runs turns until the core asks for no further one. Returns the effects of all. */
+  runTurns(): Effect[] {
+    const effects = this.turn()
+    return effects.some(({ type }) => type === 'again') ? [...effects, ...this.runTurns()] : effects
+  }
+
   stop(graceful = true): Effect[] {
     const backlogLengths = this.backlogs.map((length, number) =>
       this.state.listeners[number]?.depthKnown ? length : Math.min(1, length),

@@ -8,18 +8,14 @@ import { testScripts } from './scripts.js'
 function startPool(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
   const poolSizes = { startKids: kids, maxKids: kids, minKids: kids }
   const scenario = new Scenario({ ...poolSizes, startsFirstKidAlone: true, ...changes })
-  runTurns(scenario)
+  scenario.runTurns()
   return scenario
-}
-
-function runTurns(scenario: Scenario): void {
-  while (scenario.turn().some(({ type }) => type === 'again'));
 }
 
 /** Brings all pending kids up. */
 function startPendingKids(scenario: Scenario): void {
   for (const kid of scenario.kidsInState('pending')) scenario.receiveLine(kid, 'idle 1')
-  runTurns(scenario)
+  scenario.runTurns()
 }
 
 test('startsFirstKidAlone: the first kid of a reload starts alone, whatever reloadStep is', async (t) => {
@@ -28,7 +24,7 @@ test('startsFirstKidAlone: the first kid of a reload starts alone, whatever relo
   startPendingKids(scenario)
   for (const firstKid of [5, 9]) {
     scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
-    runTurns(scenario)
+    scenario.runTurns()
     t.same(scenario.kidsInState('pending'), [firstKid])
     scenario.arriveAndTurn(8)
     t.same(scenario.kidsInState('pending'), [firstKid], 'also if connections wait')
@@ -36,7 +32,7 @@ test('startsFirstKidAlone: the first kid of a reload starts alone, whatever relo
       for (const kid of scenario.kidsInState('ordered'))
         scenario.answerOrder(kid, scenario.kid(kid).order?.count ?? 0)
       for (const kid of scenario.kidsInState('busy')) scenario.finishConnection(kid)
-      runTurns(scenario)
+      scenario.runTurns()
     }
     startPendingKids(scenario)
     startPendingKids(scenario)

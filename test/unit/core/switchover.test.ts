@@ -6,16 +6,12 @@ import { test } from 'tap'
 import { ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
-function runTurns(scenario: Scenario): void {
-  while (scenario.turn().some(({ type }) => type === 'again'));
-}
-
 /** A pool of `kids` kids whose reload has just begun. */
 function reloadingPool(kids: number): Scenario {
   const poolSizes = { startKids: kids, maxKids: kids, minKids: kids, readyTimeout: 60_000 }
   const scenario = Scenario.ready({ ...poolSizes, reloadStep: 'all', sendsPressureNotices: true })
   scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
-  runTurns(scenario)
+  scenario.runTurns()
   return scenario
 }
 
@@ -34,7 +30,7 @@ test('reloadStep all: stopping or parking the server does not wait for the last 
     scenario.receiveLine(3, 'idle 1')
     if (end === 'stop') scenario.stop()
     else scenario.dispatch({ type: 'park' })
-    runTurns(scenario)
+    scenario.runTurns()
     t.same(scenario.kidsInState('leaving'), [1, 2, 3, 4], end)
   }
 })
