@@ -67,11 +67,19 @@ function stateWith(sketches: readonly KidSketch[], changes: Partial<CoreSettings
   return state
 }
 
-/** The assignments, formatted as `KIDxCOUNT`. */
-function assignments(state: State, waitingCount: number, minKids = 0, maxKids = never): string {
-  return assignConnections(newStep(state, 0), getListener(state, 0), waitingCount, minKids, maxKids)
-    .map(({ kid, count }) => `${kid.number}x${count}`)
-    .join(' ')
+interface Demand {
+  /** The number of connections in the backlog. */
+  readonly waiting: number
+  /** How many kids must and may get an order. */
+  readonly minKids?: number
+  readonly maxKids?: number
+}
+
+/** The assignments in their order, such as `kid2 gets 3, kid1 gets 1`. */
+function assignments(state: State, { waiting, minKids = 0, maxKids = never }: Demand): string {
+  return assignConnections(newStep(state, 0), getListener(state, 0), waiting, minKids, maxKids)
+    .map(({ kid, count }) => `kid${kid.number} gets ${count}`)
+    .join(', ')
 }
 
 const threeIdle: KidSketch[] = [{}, {}, {}]
@@ -81,145 +89,182 @@ const unevenlyLoaded: KidSketch[] = [
   { slots: 4, held: 1 },
 ]
 const twoIdleAnd = (sketches: KidSketch): KidSketch[] => [{}, {}, sketches]
-const assignmentCases: [string, KidSketch[], Partial<CoreSettings>, number, string][] = [
-  ['pick warm: a single connection goes to the most recently idle kid', threeIdle, {}, 1, '3x1'],
-  [
-    'pick fair: a single connection goes to the longest-idle kid',
-    threeIdle,
-    { pick: 'fair' },
-    1,
-    '1x1',
-  ],
-  ['pick warm: two connections go to the two most recently idle kids', threeIdle, {}, 2, '3x1 2x1'],
-  [
-    'pick fair: two connections go to the two longest-idle kids',
-    threeIdle,
-    { pick: 'fair' },
-    2,
-    '1x1 2x1',
-  ],
-  [
-    'choosing kids: connections beyond the free slots stay in the backlog',
-    threeIdle,
-    {},
-    9,
-    '3x1 2x1 1x1',
-  ],
-  [
-    'choosing kids: the least loaded kid comes before the most recently idle one',
-    unevenlyLoaded,
-    {},
-    1,
-    '2x1',
-  ],
-  [
-    'choosing kids: every idle kid gets one connection before any gets two',
-    unevenlyLoaded,
-    {},
-    3,
-    '2x1 3x1 1x1',
-  ],
-  [
-    'choosing kids: an extra connection goes to the least loaded kid',
-    unevenlyLoaded,
-    {},
-    4,
-    '2x2 3x1 1x1',
-  ],
-  [
-    'choosing kids: further connections fill the kids level by level',
-    unevenlyLoaded,
-    {},
-    6,
-    '2x3 3x2 1x1',
-  ],
-  ['choosing kids: no kid gets more than its free slots', unevenlyLoaded, {}, 99, '2x4 3x3 1x2'],
-  [
-    'choosing kids: kids with different slot counts are filled to the same level',
-    [{ slots: 2 }, { slots: 8 }],
-    {},
-    6,
-    '2x4 1x2',
-  ],
-  [
-    'pick warm: a kid suspected of empty answers is tried first among equally loaded kids',
-    [{ suspect: true }, {}, {}],
-    {},
-    1,
-    '1x1',
-  ],
-  [
-    'pick fair: a kid suspected of empty answers is tried first among equally loaded kids',
-    twoIdleAnd({ suspect: true }),
-    { pick: 'fair' },
-    1,
-    '3x1',
-  ],
-  [
-    'choosing kids: a suspected kid does not come before a less loaded one',
-    [{ slots: 2, held: 1, suspect: true }, {}],
-    {},
-    1,
-    '2x1',
-  ],
-  [
-    'choosing kids: a kid that answered 0 in this attempt is skipped',
-    twoIdleAnd({ empty: true }),
-    {},
-    3,
-    '2x1 1x1',
-  ],
-  ['choosing kids: no kid is ordered if all have answered 0', [{ empty: true }], {}, 1, ''],
-  ['choosing kids: no kid is ordered if the backlog is empty', threeIdle, {}, 0, ''],
-  [
-    'choosing kids: no kid is ordered if none is idle',
-    twoIdleAnd({ state: 'busy' }).slice(2),
-    {},
-    1,
-    '',
-  ],
+
+interface AssignmentCase {
+  readonly title: string
+  readonly kids: readonly KidSketch[]
+  readonly settings?: Partial<CoreSettings>
+  readonly waiting: number
+  readonly expected: string
+}
+
+const assignmentCases: AssignmentCase[] = [
+  {
+    title: 'pick warm: a single connection goes to the most recently idle kid',
+    kids: threeIdle,
+    waiting: 1,
+    expected: 'kid3 gets 1',
+  },
+  {
+    title: 'pick fair: a single connection goes to the longest-idle kid',
+    kids: threeIdle,
+    settings: { pick: 'fair' },
+    waiting: 1,
+    expected: 'kid1 gets 1',
+  },
+  {
+    title: 'pick warm: two connections go to the two most recently idle kids',
+    kids: threeIdle,
+    waiting: 2,
+    expected: 'kid3 gets 1, kid2 gets 1',
+  },
+  {
+    title: 'pick fair: two connections go to the two longest-idle kids',
+    kids: threeIdle,
+    settings: { pick: 'fair' },
+    waiting: 2,
+    expected: 'kid1 gets 1, kid2 gets 1',
+  },
+  {
+    title: 'choosing kids: connections beyond the free slots stay in the backlog',
+    kids: threeIdle,
+    waiting: 9,
+    expected: 'kid3 gets 1, kid2 gets 1, kid1 gets 1',
+  },
+  {
+    title: 'choosing kids: the least loaded kid comes before the most recently idle one',
+    kids: unevenlyLoaded,
+    waiting: 1,
+    expected: 'kid2 gets 1',
+  },
+  {
+    title: 'choosing kids: every idle kid gets one connection before any gets two',
+    kids: unevenlyLoaded,
+    waiting: 3,
+    expected: 'kid2 gets 1, kid3 gets 1, kid1 gets 1',
+  },
+  {
+    title: 'choosing kids: an extra connection goes to the least loaded kid',
+    kids: unevenlyLoaded,
+    waiting: 4,
+    expected: 'kid2 gets 2, kid3 gets 1, kid1 gets 1',
+  },
+  {
+    title: 'choosing kids: further connections fill the kids level by level',
+    kids: unevenlyLoaded,
+    waiting: 6,
+    expected: 'kid2 gets 3, kid3 gets 2, kid1 gets 1',
+  },
+  {
+    title: 'choosing kids: no kid gets more than its free slots',
+    kids: unevenlyLoaded,
+    waiting: 99,
+    expected: 'kid2 gets 4, kid3 gets 3, kid1 gets 2',
+  },
+  {
+    title: 'choosing kids: kids with different slot counts are filled to the same level',
+    kids: [{ slots: 2 }, { slots: 8 }],
+    waiting: 6,
+    expected: 'kid2 gets 4, kid1 gets 2',
+  },
+  {
+    title: 'pick warm: a kid suspected of empty answers is tried first among equally loaded kids',
+    kids: [{ suspect: true }, {}, {}],
+    waiting: 1,
+    expected: 'kid1 gets 1',
+  },
+  {
+    title: 'pick fair: a kid suspected of empty answers is tried first among equally loaded kids',
+    kids: twoIdleAnd({ suspect: true }),
+    settings: { pick: 'fair' },
+    waiting: 1,
+    expected: 'kid3 gets 1',
+  },
+  {
+    title: 'choosing kids: a suspected kid does not come before a less loaded one',
+    kids: [{ slots: 2, held: 1, suspect: true }, {}],
+    waiting: 1,
+    expected: 'kid2 gets 1',
+  },
+  {
+    title: 'choosing kids: a kid that answered 0 in this attempt is skipped',
+    kids: twoIdleAnd({ empty: true }),
+    waiting: 3,
+    expected: 'kid2 gets 1, kid1 gets 1',
+  },
+  {
+    title: 'choosing kids: no kid is ordered if all have answered 0',
+    kids: [{ empty: true }],
+    waiting: 1,
+    expected: '',
+  },
+  {
+    title: 'choosing kids: no kid is ordered if the backlog is empty',
+    kids: threeIdle,
+    waiting: 0,
+    expected: '',
+  },
+  {
+    title: 'choosing kids: no kid is ordered if none is idle',
+    kids: twoIdleAnd({ state: 'busy' }).slice(2),
+    waiting: 1,
+    expected: '',
+  },
 ]
-for (const [title, sketches, changes, waiting, expected] of assignmentCases) {
+
+for (const { title, kids, settings, waiting, expected } of assignmentCases) {
   test(title, async (t) => {
-    t.equal(assignments(stateWith(sketches, changes), waiting), expected)
+    t.equal(assignments(stateWith(kids, settings), { waiting }), expected)
   })
 }
 
 test('choosing kids: at equal load, fewer parked connections come first, in steps of 20%', async (t) => {
-  const order = (...parked: number[]) =>
-    assignments(stateWith(parked.map((n) => ({ parked: n }))), 9)
-  t.equal(order(0, 1, 2), '1x1 2x1 3x1', '0 parked comes before 1, and 1 before 2')
-  t.equal(order(3, 2, 1), '3x1 2x1 1x1')
+  const assignByParked = (...parked: number[]) =>
+    assignments(stateWith(parked.map((n) => ({ parked: n }))), { waiting: 9 })
   t.equal(
-    order(16, 17, 15),
-    '3x1 2x1 1x1',
+    assignByParked(0, 1, 2),
+    'kid1 gets 1, kid2 gets 1, kid3 gets 1',
+    '0 parked comes before 1, and 1 before 2',
+  )
+  t.equal(assignByParked(3, 2, 1), 'kid3 gets 1, kid2 gets 1, kid1 gets 1')
+  t.equal(
+    assignByParked(16, 17, 15),
+    'kid3 gets 1, kid2 gets 1, kid1 gets 1',
     '16 and 17 are in the same bucket, so the warmer kid wins',
   )
-  t.equal(order(128, 150, 127), '3x1 2x1 1x1', '128 and 150 are in the same bucket')
-  t.equal(order(128, 153), '1x1 2x1')
+  t.equal(
+    assignByParked(128, 150, 127),
+    'kid3 gets 1, kid2 gets 1, kid1 gets 1',
+    '128 and 150 are in the same bucket',
+  )
+  t.equal(assignByParked(128, 153), 'kid1 gets 1, kid2 gets 1')
   const longLivedKids: KidSketch[] = [
     { detached: 2 },
     { parked: 99, detached: 1 },
     { slots: 2, held: 1 },
   ]
   t.equal(
-    assignments(stateWith(longLivedKids), 9),
-    '2x1 1x1 3x1',
+    assignments(stateWith(longLivedKids), { waiting: 9 }),
+    'kid2 gets 1, kid1 gets 1, kid3 gets 1',
     'detached connections count before parked ones',
   )
   const loadedKids: KidSketch[] = [{ slots: 2, held: 1 }, { parked: 99 }]
-  t.equal(assignments(stateWith(loadedKids), 1), '2x1', 'connections in slots count first')
+  t.equal(
+    assignments(stateWith(loadedKids), { waiting: 1 }),
+    'kid2 gets 1',
+    'connections in slots count first',
+  )
   const suspectKids: KidSketch[] = [{ suspect: true, parked: 1 }, {}]
   t.equal(
-    assignments(stateWith(suspectKids), 1),
-    '2x1',
+    assignments(stateWith(suspectKids), { waiting: 1 }),
+    'kid2 gets 1',
     'suspicion counts after parked connections',
   )
 })
 
 for (const state of ['pending', 'ordered', 'late', 'busy', 'leaving', 'killed'] as const) {
   test(`choosing kids: a kid that is ${state} is never chosen`, async (t) => {
-    t.equal(assignments(stateWith([{ state, slots: 9 }, {}]), 5), '2x1')
+    t.equal(assignments(stateWith([{ state, slots: 9 }, {}]), { waiting: 5 }), 'kid2 gets 1')
   })
 }
 
@@ -248,29 +293,32 @@ test('choosing kids: new sticky sessions are spread evenly, unless the pick opti
 })
 
 test('choosing kids: after late orders, more kids get an order than there are waiting connections', async (t) => {
-  t.equal(assignments(stateWith(threeIdle), 1, 2), '3x1 2x1')
+  t.equal(assignments(stateWith(threeIdle), { waiting: 1, minKids: 2 }), 'kid3 gets 1, kid2 gets 1')
   t.equal(
-    assignments(stateWith(threeIdle), 1, 8),
-    '3x1 2x1 1x1',
+    assignments(stateWith(threeIdle), { waiting: 1, minKids: 8 }),
+    'kid3 gets 1, kid2 gets 1, kid1 gets 1',
     'limited by the number of idle kids',
   )
 })
 
 test('choosing kids: while an order is late, no kid gets more than one connection', async (t) => {
   const lateKid: KidSketch = { state: 'late', slots: 8 }
-  t.equal(assignments(stateWith([lateKid, { slots: 8 }, { slots: 8 }]), 9), '3x1 2x1')
+  t.equal(
+    assignments(stateWith([lateKid, { slots: 8 }, { slots: 8 }]), { waiting: 9 }),
+    'kid3 gets 1, kid2 gets 1',
+  )
 })
 
 test('choosing kids: no more kids are ordered than maxOrders allows', async (t) => {
-  t.equal(assignments(stateWith(threeIdle), 3, 0, 2), '3x1 2x1')
-  t.equal(assignments(stateWith(threeIdle), 3, 0, 1), '3x1')
-  t.equal(assignments(stateWith(threeIdle), 3, 0, 0), '')
+  t.equal(assignments(stateWith(threeIdle), { waiting: 3, maxKids: 2 }), 'kid3 gets 1, kid2 gets 1')
+  t.equal(assignments(stateWith(threeIdle), { waiting: 3, maxKids: 1 }), 'kid3 gets 1')
+  t.equal(assignments(stateWith(threeIdle), { waiting: 3, maxKids: 0 }), '')
 })
 
 test('choosing kids: with maxOrders, no kid gets two connections while another is idle', async (t) => {
   const sketches: KidSketch[] = [{ slots: 4 }, { slots: 4 }, { slots: 4 }, { slots: 4 }]
-  t.equal(assignments(stateWith(sketches), 4, 0, 2), '4x1 3x1')
-  t.equal(assignments(stateWith(sketches), 8, 0, 2), '4x2 3x2')
+  t.equal(assignments(stateWith(sketches), { waiting: 4, maxKids: 2 }), 'kid4 gets 1, kid3 gets 1')
+  t.equal(assignments(stateWith(sketches), { waiting: 8, maxKids: 2 }), 'kid4 gets 2, kid3 gets 2')
 })
 
 test('choosing kids: in any pool, connections are spread evenly and never exceed the slots', async (t) => {

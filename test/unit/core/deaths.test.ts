@@ -25,29 +25,38 @@ t.test('kid restart: kids that die after accepting are always replaced immediate
   }
 })
 
-/** Ways in which a kid can fail after it is up, and the backoffs that eight such failures cause. */
-const faults: Record<string, [(scenario: Scenario, kid: number) => unknown, number[]]> = {
-  'die before they accept anything': [() => {}, [1_000, 2_000, 4_000, 8_000]],
-  'break the protocol': [
-    (scenario, kid) => scenario.receiveLine(kid, 'nonsense'),
-    [1_000, 2_000, 4_000, 8_000],
-  ],
-  'do not read their commands': [
-    (scenario, kid) => scenario.dispatch({ type: 'unsent', kid, reason: 'full' }),
-    [1_000, 2_000, 4_000, 8_000],
-  ],
-  // The seventh kid is spawned after the backoff, so its accept resets the budget.
-  'break the protocol after they have accepted': [
-    (scenario, kid) => {
+interface Fault {
+  readonly misbehave: (scenario: Scenario, kid: number) => unknown
+  /** What eight such failures cause. */
+  readonly expectedBackoffsMs: readonly number[]
+}
+
+/** Ways in which a kid can fail after it is up. */
+const faults: Record<string, Fault> = {
+  'die before they accept anything': {
+    misbehave: () => {},
+    expectedBackoffsMs: [1_000, 2_000, 4_000, 8_000],
+  },
+  'break the protocol': {
+    misbehave: (scenario, kid) => scenario.receiveLine(kid, 'nonsense'),
+    expectedBackoffsMs: [1_000, 2_000, 4_000, 8_000],
+  },
+  'do not read their commands': {
+    misbehave: (scenario, kid) => scenario.dispatch({ type: 'unsent', kid, reason: 'full' }),
+    expectedBackoffsMs: [1_000, 2_000, 4_000, 8_000],
+  },
+  'break the protocol after they have accepted': {
+    misbehave: (scenario, kid) => {
       scenario.arriveAndTurn()
       scenario.answerOrder(kid, 1)
       scenario.receiveLine(kid, 'nonsense')
     },
-    [1_000],
-  ],
+    // The seventh kid is spawned after the backoff, so its accept resets the budget.
+    expectedBackoffsMs: [1_000],
+  },
 }
 
-for (const [name, [misbehave, expected]] of Object.entries(faults)) {
+for (const [name, { misbehave, expectedBackoffsMs }] of Object.entries(faults)) {
   t.test(`restart backoff: grows for kids that ${name}`, async (t) => {
     const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
     const backoffsMs: number[] = []
@@ -61,44 +70,55 @@ for (const [name, [misbehave, expected]] of Object.entries(faults)) {
       scenario.receiveLine(kid + 1, 'idle 1')
       scenario.turn()
     }
-    t.strictSame(backoffsMs, expected)
+    t.strictSame(backoffsMs, expectedBackoffsMs)
   })
 }
 
-/**
- * The first kid was up. Each case has: whether the others come up before they die, how long after
- * the backoff each dies, and the resulting backoffs.
- */
-const backoffCases: Record<
-  string,
-  readonly [isUp: boolean, after: readonly number[], backoffs: string]
-> = {
-  'doubles up to 30 s': [
-    false,
-    new Array(12).fill(0),
-    '0 0 0 0 0 1000 2000 4000 8000 16000 30000 30000',
-  ],
-  'forgets a death after 10 s': [false, [0, 0, 0, 0, 0, 10_000], '0 0 0 0 0 0'],
-  'still counts a death after 9,999 ms': [false, [0, 0, 0, 0, 0, 9_999], '0 0 0 0 0 1000'],
-  'forgets faults of kids that were up 30 s after the backoff': [
-    true,
-    [0, 0, 0, 0, 0, 30_000, 30_001],
-    '0 0 0 0 1000 2000 0',
-  ],
+/** Kid 1 stays up, while kid 2 and its replacements die one after the other. */
+interface BackoffCase {
+  /** Whether the replacements come up before they die. */
+  readonly comesUp: boolean
+  /** For each death, how long after the previous backoff it happens. */
+  readonly diesAfterMs: readonly number[]
+  /** For each death, the backoff that it causes. */
+  readonly expectedBackoffsMs: readonly number[]
 }
 
-for (const [rule, [isUp, after, expected]] of Object.entries(backoffCases)) {
+const backoffCases: Record<string, BackoffCase> = {
+  'doubles up to 30 s': {
+    comesUp: false,
+    diesAfterMs: new Array(12).fill(0),
+    expectedBackoffsMs: [0, 0, 0, 0, 0, 1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000],
+  },
+  'forgets a death after 10 s': {
+    comesUp: false,
+    diesAfterMs: [0, 0, 0, 0, 0, 10_000],
+    expectedBackoffsMs: [0, 0, 0, 0, 0, 0],
+  },
+  'still counts a death after 9,999 ms': {
+    comesUp: false,
+    diesAfterMs: [0, 0, 0, 0, 0, 9_999],
+    expectedBackoffsMs: [0, 0, 0, 0, 0, 1_000],
+  },
+  'forgets faults of kids that were up 30 s after the backoff': {
+    comesUp: true,
+    diesAfterMs: [0, 0, 0, 0, 0, 30_000, 30_001],
+    expectedBackoffsMs: [0, 0, 0, 0, 1_000, 2_000, 0],
+  },
+}
+
+for (const [rule, { comesUp, diesAfterMs, expectedBackoffsMs }] of Object.entries(backoffCases)) {
   t.test(`restart backoff: ${rule}`, async (t) => {
     const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
-    const found = after.map((milliseconds, at) => {
-      const kid = at + 2
-      if (isUp && at > 0) scenario.receiveLine(kid, 'idle 1')
-      scenario.advance(milliseconds)
-      const [{ backoffMs } = { backoffMs: 0 }] = ofType(scenario.reap(kid), 'spawnBackoff')
+    const backoffsMs = diesAfterMs.map((delayMs, index) => {
+      const kid = index + 2
+      if (comesUp && index > 0) scenario.receiveLine(kid, 'idle 1')
+      scenario.advance(delayMs)
+      const backoffMs = ofType(scenario.reap(kid), 'spawnBackoff')[0]?.backoffMs ?? 0
       scenario.advance(backoffMs)
       return backoffMs
     })
-    t.equal(found.join(' '), expected)
+    t.strictSame(backoffsMs, expectedBackoffsMs)
   })
 }
 

@@ -18,24 +18,31 @@ function startPendingKids(scenario: Scenario): void {
   scenario.runTurns()
 }
 
+/** Brings the first kid up, and then the others, which were spawned after that. */
+function startGeneration(scenario: Scenario): void {
+  startPendingKids(scenario)
+  startPendingKids(scenario)
+}
+
 test('startsFirstKidAlone: the first kid of a reload starts alone, whatever reloadStep is', async (t) => {
-  const scenario = startPool(4, { reloadStep: 4 })
-  startPendingKids(scenario)
-  startPendingKids(scenario)
-  for (const firstKid of [5, 9]) {
+  const poolSize = 4
+  const scenario = startPool(poolSize, { reloadStep: poolSize })
+  startGeneration(scenario)
+  for (const completedGenerations of [1, 2]) {
+    const firstKid = completedGenerations * poolSize + 1
     scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
     scenario.runTurns()
     t.same(scenario.kidsInState('pending'), [firstKid])
-    scenario.arriveAndTurn(8)
+    const waitingCount = 2 * poolSize
+    scenario.arriveAndTurn(waitingCount)
     t.same(scenario.kidsInState('pending'), [firstKid], 'also if connections wait')
-    while (scenario.backlogs[0] !== 0) {
+    while (scenario.backlogs.some((length) => length > 0)) {
       for (const kid of scenario.kidsInState('ordered'))
         scenario.answerOrder(kid, scenario.kid(kid).order?.count ?? 0)
       for (const kid of scenario.kidsInState('busy')) scenario.finishConnection(kid)
       scenario.runTurns()
     }
-    startPendingKids(scenario)
-    startPendingKids(scenario)
+    startGeneration(scenario)
     t.equal(ofType(scenario.turn(), 'spawn').length, 0)
     for (const kid of scenario.kidsInState('leaving')) {
       while (scenario.kid(kid).held > 0) scenario.finishConnection(kid)

@@ -21,7 +21,7 @@ import { anyPath, openTestListener, openTestPipe } from '../../../system/sockets
 
 const forgedError = new UsageError('PREFORKD_BEQUEST is set, but not by preforkd: unset it')
 
-test('Handover.take: rejects a variable that lists other descriptors, and touches none', async (t) => {
+test('Handover.takeFromEnvironment: rejects a variable that lists other descriptors, and touches none', async (t) => {
   const inodeOf = (fd: number) => {
     try {
       return String(fstatSync(fd).ino)
@@ -49,20 +49,24 @@ test('Handover.take: rejects a variable that lists other descriptors, and touche
   t.strictSame(listOpenFds(), before)
 })
 
-test('Handover.take: returns undefined without the variable', async (t) => {
+test('Handover.takeFromEnvironment: returns undefined without the variable', async (t) => {
   t.equal(Handover.takeFromEnvironment({}), undefined)
 })
 
 test('upgrade handover: carries the number of cluster workers, which defaults to 0', async (t) => {
   // Every Node.js process has a descriptor 3. Here it stands for the answer pipe, and is not used.
-  const text = encodeHandover([], 3, 1, 4).env[handoverVariable] as string
-  t.equal(decodeHandover(text).workers, 4)
+  const answerFd = 3
+  const firstKid = 1
+  const workerCount = 4
+  const text = encodeHandover([], answerFd, firstKid, workerCount).env[handoverVariable] as string
+  t.equal(decodeHandover(text).workers, workerCount)
   const { workers, ...earlier } = JSON.parse(text)
-  t.match({ workers, version: earlier.version }, { workers: 4, version: 1 })
+  t.match({ workers, version: earlier.version }, { workers: workerCount, version: 1 })
   t.equal(decodeHandover(JSON.stringify(earlier)).workers, 0)
 })
 
-const listenerOn = (port: number, inherited = false): Listener => ({
+/** Its descriptor has the number of its port. */
+const listenerOn = (port: number, { inherited = false } = {}): Listener => ({
   fd: port,
   name: 'old',
   address: { kind: 'tcp', name: 'old', host: '127.0.0.1', port },
@@ -94,17 +98,22 @@ function fakeDescriptors(t: Test, pipeFd = -1) {
 test('upgrade handover: listeners round-trip, and their descriptors become close-on-exec', async (t) => {
   const { closeOnExec } = fakeDescriptors(t)
   const file = { path: '/s', dev: 1n, ino: 2n ** 63n }
-  const left = [3, 4].map((fd) => ({ key: `${fd}`, listener: { ...listenerOn(fd), file } }))
-  const { fds, env } = encodeHandover(left, 5, 101, 2)
-  t.strictSame(fds, [3, 4, 5])
+  const listenerFds = [3, 4]
+  const answerFd = 5
+  const socketFd = 6
+  const firstKid = 101
+  const workerCount = 2
+  const left = listenerFds.map((fd) => ({ key: `${fd}`, listener: { ...listenerOn(fd), file } }))
+  const { fds, env } = encodeHandover(left, answerFd, firstKid, workerCount)
+  t.strictSame(fds, [...listenerFds, answerFd])
   t.strictSame(decodeHandover(env[handoverVariable] as string).left, left)
   t.strictSame(inheritedAddresses(env), ['old=127.0.0.1:3', 'old=127.0.0.1:4'])
   const handover = Handover.takeFromEnvironment(env)
-  t.strictSame(
-    [handover?.firstKid, handover?.listeningWorkerCount, [...closeOnExec]],
-    [101, 2, [3, 4, 5, 6]],
-  )
-  t.strictSame([handover?.takeSocket(), handover?.takeSocket()], [6, undefined])
+  t.equal(handover?.firstKid, firstKid)
+  t.equal(handover?.listeningWorkerCount, workerCount)
+  t.strictSame([...closeOnExec], [...listenerFds, answerFd, socketFd])
+  t.equal(handover?.takeSocket(), socketFd)
+  t.equal(handover?.takeSocket(), undefined, 'the socket is taken once')
   t.strictSame(inheritedAddresses(env), [])
   t.throws(() => decodeHandover('{"inodes":["3","5"],"left":[{}]}'), forgedError, 'one differs')
   t.throws(() => decodeHandover('{"inodes":[],"version":2}'), forgedError, 'none is listed')
@@ -113,16 +122,17 @@ test('upgrade handover: listeners round-trip, and their descriptors become close
 test('upgrade handover: the oldest format is accepted only if addresses match and a pipe follows', async (t) => {
   const decode = (...ports: number[]) =>
     decodeHandover(JSON.stringify(ports.map((port) => listenerOn(port))))
-  fakeDescriptors(t, 5)
+  const pipeFd = 5
+  fakeDescriptors(t, pipeFd)
   const left = [3, 4].map((port) => ({ listener: { address: { port } } }))
-  t.hasStrict(decode(3, 4), { left, replyFd: 5, socketFd: undefined })
+  t.hasStrict(decode(3, 4), { left, replyFd: pipeFd, socketFd: undefined })
   t.throws(() => decode(3, 9), forgedError)
   t.throws(() => decode(3), forgedError)
   replaceProperties(t, fs, { fstatSync: () => ({ isFIFO: () => true }) })
   t.throws(() => decode(), forgedError)
 })
 
-test('Handover.take: rejects a later handover version, and reports that to the old parent', async (t) => {
+test('Handover.takeFromEnvironment: rejects a later handover version, and reports that to the old parent', async (t) => {
   const { answerFd, readAnswer, closeOnExec } = fakeDescriptors(t)
   const inodes = Array.from({ length: answerFd - 2 }, (_, i) => String(3 + i))
   const env = { PREFORKD_BEQUEST: JSON.stringify({ version: 3, inodes }) }
@@ -131,25 +141,38 @@ test('Handover.take: rejects a later handover version, and reports that to the o
   t.equal(closeOnExec.size, 0)
 })
 
-test('Handover: claimed listeners count as inherited until answer(), which closes unclaimed ones', async (t) => {
+test('Handover: claimed listeners count as inherited until confirmTakeover(), which closes the rest', async (t) => {
   const { closed, answerFd, readAnswer } = fakeDescriptors(t)
-  const left = [listenerOn(901), listenerOn(902, true), listenerOn(903), listenerOn(904)]
-  const keyed = left.map((listener, i) => ({ key: i < 2 ? 'both' : `key ${i}`, listener }))
-  const handover = new Handover(keyed, answerFd, 905)
+  const unclaimed = listenerOn(904)
+  const socketFd = 905
+  const keyed = [
+    { key: 'both', listener: listenerOn(901) },
+    { key: 'both', listener: listenerOn(902, { inherited: true }) },
+    { key: 'claimed by its address', listener: listenerOn(903) },
+    { key: 'unclaimed', listener: unclaimed },
+  ]
+  const handover = new Handover(keyed, answerFd, socketFd)
   const claimed = [
     ...handover.claimListeners('both'),
     ...handover.claimListeners('127.0.0.1:903', 'new'),
   ]
   const describe = () =>
-    claimed.map((each) => `${each.name} ${each.address.name} ${each.inherited}`)
+    claimed.map(({ name, address, inherited }) => ({ name, addressName: address.name, inherited }))
   t.strictSame(handover.claimListeners('both'), [], 'each is claimed once')
-  t.strictSame(describe(), ['old old true', 'old old true', 'new new true'])
+  t.strictSame(describe(), [
+    { name: 'old', addressName: 'old', inherited: true },
+    { name: 'old', addressName: 'old', inherited: true },
+    { name: 'new', addressName: 'new', inherited: true },
+  ])
   handover.confirmTakeover()
-  t.strictSame(describe(), ['old old false', 'old old true', 'new new false'])
-  t.strictSame(
-    [readAnswer(), closed, handover.claimAllListeners()],
-    ['up\n', [answerFd, 905, 904], []],
-  )
+  t.strictSame(describe(), [
+    { name: 'old', addressName: 'old', inherited: false },
+    { name: 'old', addressName: 'old', inherited: true },
+    { name: 'new', addressName: 'new', inherited: false },
+  ])
+  t.equal(readAnswer(), 'up\n')
+  t.strictSame(closed, [answerFd, socketFd, unclaimed.fd])
+  t.strictSame(handover.claimAllListeners(), [])
 })
 
 test('Handover: a Unix socket whose file is gone is not claimed, and a failure reason is truncated', async (t) => {
@@ -166,5 +189,6 @@ test('Handover: a Unix socket whose file is gone is not claimed, and a failure r
   )
   t.strictSame(handover.claimAllListeners(), [{ key: 'k', listener: { ...kept, inherited: true } }])
   handover.discard('x'.repeat(2_000))
-  t.strictSame([readAnswer(), closed], ['x'.repeat(1_000), [answerFd, lost.fd]])
+  t.equal(readAnswer(), 'x'.repeat(1_000))
+  t.strictSame(closed, [answerFd, lost.fd])
 })

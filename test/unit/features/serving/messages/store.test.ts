@@ -88,7 +88,7 @@ test('Store: invalid keys, values and operations are rejected', async (t) => {
   t.equal(store.executeRequest({ do: 'increment', key: 'constructor' }), 1)
 })
 
-test('Store: questions() exports the values with their remaining lifetime, for another store', async (t) => {
+test('Store: toSetRequests() exports the values with their remaining lifetime, for another store', async (t) => {
   const [old, successor] = [new Store(), new Store()]
   old.set('a\n"\u2028', { list: [null, '\\'] })
   old.set('soon', 1, { expires: 500 })

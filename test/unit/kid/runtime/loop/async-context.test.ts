@@ -99,10 +99,12 @@ test('runInFreshContext: hides the contexts of cls-hooked, and restores them aft
   }
   t.throws(() => runInFreshContext(fail), { message: 'active: undefined' })
   t.strictSame(contexts, ['outer', 'inner'])
-  contexts.push(...repeat(998, String))
+  const piledUpCount = 1_000
+  const maxHiddenCount = 32
+  contexts.push(...repeat(piledUpCount - contexts.length, String))
   t.equal(
     runInFreshContext(() => contexts.length),
-    968,
+    piledUpCount - maxHiddenCount,
     'the work is bounded if contexts pile up',
   )
 })
