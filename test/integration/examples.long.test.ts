@@ -11,7 +11,7 @@ import t, { type Test } from 'tap'
 import { parseFlags } from '../../src/cli/flags.js'
 import { checkOption, parseOptions } from '../../src/options/parse.js'
 import { formatDefaultValue, type OptionName } from '../../src/options/registry.js'
-import { fetchBody, sendRequest } from '../support/clients/http.js'
+import { fetchBody, fetchJson, sendRequest } from '../support/clients/http.js'
 import { rawGet } from '../support/clients/raw-http.js'
 import { request as scgiRequest } from '../support/clients/scgi-requests.js'
 import { Client, portOf } from '../support/clients/tcp.js'
@@ -70,6 +70,7 @@ t.test('examples: each has a README, and its header comment gives a valid comman
     'converter',
     'echo',
     'embed',
+    'express',
     'haproxy',
     'hosts',
     'http',
@@ -176,6 +177,21 @@ t.test(
     t.match(server.stderr, /overload begins: .*kid 1/)
   },
 )
+
+t.test('examples/express: is served by a kid, and by a new one after a reload', async (t) => {
+  const flags = ['--kids', '2', 'examples/express/app.js']
+  const server = new CliRun(t, flags, { cwd: root, env: { PORT: '0' } })
+  await server.ready()
+  const greet = () => fetchJson<{ hello: string; pid: number }>(server, '/hello/Ada')
+  const oldKids = server.kids
+  const { hello, pid } = await greet()
+  t.equal(hello, 'Ada')
+  t.ok(oldKids.includes(pid))
+  server.signal('SIGHUP')
+  await server.logged(/^reloaded:/)
+  t.notOk(oldKids.includes((await greet()).pid))
+  await stopCleanly(t, server)
+})
 
 t.test('examples/http: responds while another kid is blocked', async (t) => {
   const flags = ['--protocol', 'http', '--kids', '2']

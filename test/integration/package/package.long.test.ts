@@ -159,12 +159,22 @@ export const mocked: typeof server.address = first
 export const text: string | undefined = server.address?.port
 `
 
+/** Express ships no types. These cover what its example uses. */
+const expressDeclarations = `declare module 'express' {
+  export default function express(): {
+    get(path: string, route: (request: any, response: any) => void): void
+    listen(port: number, host: string): void
+  }
+}
+`
+
 t.test('package: its examples, and the TypeScript in its docs, pass strict mode', async (t) => {
   const samples = writeCodeSamples('ts')
   const examples = [...packedFiles]
     .filter((file) => /^examples\/.*\.[cm]?[jt]s$/.test(file))
     .map((file) => join(unpackedDir, file))
   const others = [
+    writeProgram('express.d.ts', expressDeclarations),
     writeProgram('server.d.ts', "declare const server: import('preforkd').Preforker"),
     writeProgram('address.mts', addressUses),
   ]
