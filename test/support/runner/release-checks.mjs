@@ -30,6 +30,7 @@ export function listChecks(suitesFolder) {
     { name: 'third-party', suite: ['conformance', '--apps', '', ...suitesFlag] },
     ...['explore', 'operators'].map(plain),
     ...['drain', 'distant', 'faults', 'posix', 'sanitize', 'programs'].map(plain),
+    ...['recipes', 'sessions', 'reloads', 'heaps'].map(plain),
   ]
 }
 

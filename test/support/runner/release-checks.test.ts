@@ -35,3 +35,9 @@ test('formatResults: a check without a result is shown as not run', async (t) =>
     'nodes-24     not run',
   ])
 })
+
+test('listChecks: includes the suites that nothing else runs', async (t) => {
+  const commands = listChecks(undefined).map(({ suite }) => suite.join(' '))
+  for (const name of ['recipes', 'sessions', 'reloads', 'heaps'])
+    t.ok(commands.includes(name), name)
+})
