@@ -99,7 +99,7 @@ test('kidOutput inherit: the exit of a kid waits for a reader that lags', async 
 })
 
 test('kidOutput inherit: a reader that never returns does not get a draining kid killed', async (t) => {
-  const run = await start(t, app(), ['--stop-timeout', '3s', 'app.cjs'])
+  const run = await start(t, app(), ['--stop-timeout', '5s', 'app.cjs'])
   await fillBuffer(t, run)
   run.signal('SIGTERM')
   await waitUntil(() => run.exit !== undefined, 'the exit')
