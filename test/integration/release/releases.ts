@@ -33,6 +33,7 @@ export const releases = [
   '6bff1324',
   '40f2dc48',
   'bbf4bba0',
+  '07d8503c',
 ] as const
 
 type ReleasedCommit = (typeof releases)[number]
@@ -51,6 +52,7 @@ const versionByCommit: Readonly<Record<ReleasedCommit, string>> = {
   '6bff1324': '0.7.0',
   '40f2dc48': '0.8.0',
   bbf4bba0: '0.9.0',
+  '07d8503c': '0.10.0',
 }
 
 /** A release's name in test titles: its version, and its commit too if others share the version. */
