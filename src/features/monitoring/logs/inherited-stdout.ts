@@ -51,7 +51,7 @@ function findReasonNotToShare(options: Options, logFile: string): string | undef
 
 function isFilePipeOrSocket(fd: number): boolean {
   try {
-    const stats = fstatSync(fd)
+    const stats = fstatSync(fd, { bigint: true })
     return stats.isFile() || stats.isFIFO() || stats.isSocket()
   } catch {
     // An embedding program has closed it.
