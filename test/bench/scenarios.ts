@@ -56,7 +56,7 @@ export const allLatencyRoutes: readonly Route[] = [
   ...Object.values(latencyRoutes),
   ...mainLatencyRoutes.map(
     (quietRoute): Route => ({
-      title: `${quietRoute.title}, busy machine`,
+      title: busyScenario(quietRoute),
       nginxWorkers: quietRoute.nginxWorkers,
       servers: ['preforkd', 'cluster-rr', 'cluster-none'],
       quietRoute,
@@ -69,6 +69,11 @@ export const queryWaitMs = 10
 
 /** A fast request that takes this much longer than its wait was most likely behind a slow one. */
 export const delayedAfterMs = 10
+
+/** The repeat of a route on a busy machine. */
+export function busyScenario(route: Route): string {
+  return `${route.title}, busy machine`
+}
 
 /** The single rounds of a route. Its title alone names all its requests together. */
 export function roundsScenario(route: Route): string {

@@ -111,6 +111,7 @@ const results: Results = {
       ...rounds('default', [18_000, 36_000, 27_000]),
       ...rounds('cluster-none', [20_000, 40_000, 30_000, 10_000, 50_000]),
       ...rounds('watt', [undefined, 10_000]),
+      sample('Express, new connections', 'preforkd', { cpuUs: 298.4 }),
     ),
     pool: section(
       sample('Blocks for 30 ms', 'default', { kids: 12, perSecond: 400, totalMb: 150, failed: 0 }),
@@ -217,11 +218,16 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ['herd-headline', 'CPU time', '0.30 ms with preforkd, 0.40 in the herd'],
   ['parent', 'the growth', '| 50 | - | 60 | - | | Ratio to 8 kids | - | - | 1.20 (1.20-1.20) |'],
   ['light-load', 'CPU time and latency', '| preforkd | 457 | 120 | 1.14 (1.14-1.14) | 0.50 |'],
-  ['headlines', 'goodput', 'nginx (higher is better) | 87%/- | - | - | 0%/84% | - |'],
-  ['headlines', 'delayed requests', 'machine (lower is better) | 4%/25% | - | - | - | - |'],
-  ['headlines', 'the cost of a request', 'app (lower is better) | 900 | 600 | - | - | - |'],
-  ['headlines', 'lost requests', 'startup (lower is better) | 12/- | - | - | 1,800/700 | - |'],
-  ['headlines', 'peak memory', 'workers (lower is better) | - | - | - | - | 410 |'],
+  ['headlines', 'goodput', 'overload (higher is better) | 87% | - | - | 0% | - |'],
+  ['headlines', 'goodput behind nginx', 'The same behind nginx | - | - | - | 84% | - |'],
+  ['headlines', 'delayed requests', 'nginx (lower is better) | 4% | - | - | - | - |'],
+  ['headlines', 'delayed requests on a busy machine', 'machine | 25% | - | - | - | - |'],
+  ['headlines', 'the cost of a request', 'ordinary app | 900 | 600 | - | - | - |'],
+  ['headlines', 'lost requests', 'answers 500 | 12 | - | - | 1,800 | - |'],
+  ['headlines', 'requests lost to a crash', 'crashes at start | - | - | - | 700 | - |'],
+  ['headlines', 'a new connection', 'at full load | 298 | - | - | - | - |'],
+  ['headlines', 'settled memory', 'Express workers | - | - | - | 182 | 350 |'],
+  ['headlines', 'peak memory', 'Peak memory in MB | - | - | - | - | 410 |'],
 ]
 
 void test('bench rendering: each block shows the figures of its samples', async (t) => {
@@ -279,7 +285,7 @@ void test('bench rendering: failed requests have a column only if the servers di
   }
   t.match(
     render(0),
-    /Workers \| \|.* Failed requests: 0\. .* workers \(lower is better\) \| 2 \| 2 \| - \| 2 \| 2 \|/,
+    /Workers \| \|.* Failed requests: 0\. .* Peak memory in MB \| 2 \| 2 \| - \| 2 \| 2 \|/,
   )
   t.match(render(9), /Workers \| Failed requests \|.* 9 \|.* 2 \(failed requests: 9\)/)
 })
@@ -303,7 +309,7 @@ void test('bench rendering: the verdict of a control goes with every copy of its
     const memory = { ...section(sample('express', 'watt', { peakMb: 410 })), ...control }
     const blocks = renderBlocks({ ...results, sections: { memory, herd: memory } })
     t.match(collapseSpaces(blocks.memory), text)
-    t.match(collapseSpaces(blocks.headlines), `better)${mark} | - | - | - | - | 410 |`)
+    t.match(collapseSpaces(blocks.headlines), `Peak memory in MB${mark} | - | - | - | - | 410 |`)
     t.equal(blocks['herd-headline']?.includes('Unresolved'), mark !== '')
   }
 })
@@ -382,7 +388,7 @@ void test('bench rendering: a run of one section replaces only its rows in the R
     renderBlocks(results),
   )
   const memory = section(
-    sample('express', 'watt', { peakMb: 533 }),
+    sample('express', 'watt', { peakMb: 533, totalMb: 350 }),
     sample('express', 'pm2', { totalMb: 182, youngMb: 32 }),
   )
   t.match(readme, ' 410 ')
@@ -398,7 +404,7 @@ void test('bench rendering: an interrupted run keeps the README row of a section
   const { deploys: _, ...sections } = results.sections
   t.match(
     collapseSpaces(renderBlocks({ ...results, sections }, readme).headlines),
-    'startup (lower is better) | 12/- |',
+    'answers 500 | 12 |',
   )
 })
 
@@ -407,6 +413,6 @@ void test('bench rendering: the README has the headline rows in the order of a n
   const titlesIn = (text = '') => text.match(/(?<=^\| )[A-Za-z].*?(?= +[|*])/gm) ?? []
   const readme = readFileSync(join(root, 'README.md'), 'utf8')
   const titles = titlesIn(readme.split('bench: headlines.')[1]?.split('<!-- end -->')[0])
-  t.equal(titles.length, 1 + 5)
+  t.equal(titles.length, 1 + 10)
   t.strictSame(titles, titlesIn(renderBlocks(results).headlines))
 })

@@ -9,7 +9,7 @@ import {
   serverNames,
 } from '../results.js'
 import {
-  allLatencyRoutes,
+  busyScenario,
   defaultPools,
   latencyPercentiles,
   latencyRoutes,
@@ -19,11 +19,19 @@ import {
   releases,
   spikeScenario,
 } from '../scenarios.js'
+import { traffics } from '../traffic.js'
 import { renderClassicHeadline, renderPerClientHeadline } from './classic.js'
 import { isUnresolved, renderControl, renderNoiseBounds, renderNoiseWarning } from './noise.js'
 import { drawPlot } from './plot.js'
 import { renderHerdHeadline } from './pool-sizes.js'
-import { formatNumber, formatPercent, listServers, noFigure, Series } from './samples.js'
+import {
+  formatMeasure,
+  formatNumber,
+  formatPercent,
+  listServers,
+  noFigure,
+  Series,
+} from './samples.js'
 import { sectionRenderers } from './sections.js'
 
 /**
@@ -122,58 +130,73 @@ export function updateHeadlines(readme: string, results: Results): string {
   return readme.replace(headlineTablePattern, () => renderHeadlineTable(results, readme))
 }
 
-/** A row in which preforkd gains also has a scenario in which it gains little or nothing. */
+/**
+ * Each cell repeats one figure of its section's tables. A row in which preforkd gains is followed
+ * by one in which it gains little or nothing.
+ */
 function headlineRows(results: Results): string[][] {
   const maxLoad = Math.max(...results.plan.overload.loads)
   const row = (
     title: string,
     section: SectionName,
-    scenarios: readonly string[],
+    scenario: string,
     format: (series: Series) => string,
   ) => [
     isUnresolved(results.sections[section]) ? `${title} **unresolved**` : title,
-    ...mainServers.map((server) => {
-      const figures = scenarios.map((each) => format(new Series(results, section, each, server)))
-      return figures.every((figure) => figure === noFigure) ? noFigure : figures.join('/')
-    }),
+    ...mainServers.map((server) => format(new Series(results, section, scenario, server))),
   ]
+  const percent = (figure: string) => (series: Series) => formatPercent(series.median(figure))
+  const number = (figure: string) => (series: Series) => formatNumber(series.median(figure))
   return [
     row(
-      'Requests delayed by blocking ones behind nginx, on an idle/busy machine (lower is better)',
+      'Requests delayed by blocking ones, behind nginx (lower is better)',
       'latency',
-      allLatencyRoutes
-        .filter((route) => (route.quietRoute ?? route) === latencyRoutes.fourWorkers)
-        .map(({ title }) => title),
-      (series) => formatPercent(series.median('delayedShare')),
+      latencyRoutes.fourWorkers.title,
+      percent('delayedShare'),
     ),
     row(
-      `Share of capacity served in time at ${maxLoad}x overload, without/with nginx (higher is better)`,
+      'The same on a busy machine',
+      'latency',
+      busyScenario(latencyRoutes.fourWorkers),
+      percent('delayedShare'),
+    ),
+    row(
+      `Share of capacity served in time at ${maxLoad}x overload (higher is better)`,
       'overload',
-      [overloadRoutes.direct, overloadRoutes.nginx].map((route) => spikeScenario(route, maxLoad)),
-      (series) => formatPercent(series.median('goodput')),
+      spikeScenario(overloadRoutes.direct, maxLoad),
+      percent('goodput'),
     ),
     row(
-      `Requests lost in ${results.plan.deploys.seconds} s to a release that fails requests/startup (lower is better)`,
+      'The same behind nginx',
+      'overload',
+      spikeScenario(overloadRoutes.nginx, maxLoad),
+      percent('goodput'),
+    ),
+    row(
+      `Requests lost in ${results.plan.deploys.seconds} s to a release that answers 500`,
       'deploys',
-      [releases.errors.title, releases.crash.title],
-      (series) => formatNumber(series.median('failed')),
+      releases.errors.title,
+      number('failed'),
+    ),
+    row('The same if it crashes at start', 'deploys', releases.crash.title, number('failed')),
+    row(
+      'CPU microseconds per new connection, Express at full load',
+      'throughput',
+      traffics['express-new'].title,
+      (series) => formatMeasure(series.median('cpuUs')),
     ),
     row(
-      'CPU microseconds per request of an ordinary app (lower is better)',
+      'CPU microseconds per request of an ordinary app',
       'ordinary',
-      [rateScenario(ordinaryRates.low)],
-      (series) => formatNumber(series.median('cpuUs')),
+      rateScenario(ordinaryRates.low),
+      number('cpuUs'),
     ),
-    row(
-      'Peak memory in MB, with 4 Express workers (lower is better)',
-      'memory',
-      ['express'],
-      (series) => {
-        const failed = series.sum('failed')
-        const note = failed > 0 ? ` (failed requests: ${formatNumber(failed)})` : ''
-        return formatNumber(series.median('peakMb')) + note
-      },
-    ),
+    row('Settled memory in MB, with 4 Express workers', 'memory', 'express', number('totalMb')),
+    row('Peak memory in MB', 'memory', 'express', (series) => {
+      const failed = series.sum('failed')
+      const note = failed > 0 ? ` (failed requests: ${formatNumber(failed)})` : ''
+      return formatNumber(series.median('peakMb')) + note
+    }),
   ]
 }
 

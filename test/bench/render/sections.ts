@@ -134,8 +134,8 @@ function describeBusyMachine(results: Results, route: Route): string[] {
     )
     return `from ${from} to ${to} for ${serverNames[server]}`
   })
-  const text = `${quietRoute.title}: with the same arrivals, the busy machine takes the delayed
-    share ${changes.join(', ')}.`
+  const text = `${quietRoute.title}: in the rounds with the same arrivals, the busy machine takes
+    the delayed share ${changes.join(', ')}.`
   return [wrapText(text)]
 }
 
