@@ -482,7 +482,7 @@ t.test(
       'server.mjs': server,
     })
     const program = new CliRun(t, [], { cwd, program: 'server.mjs', env: { PORT: '0' } })
-    const listeningPattern = /listening on tcp:\/\/127\.0\.0\.1:(\d+)\n/
+    const listeningPattern = /listening on tcp:\/\/localhost:(\d+)\n/
     await waitUntil(() => listeningPattern.test(program.stdout), 'it to listen')
     const port = Number(listeningPattern.exec(program.stdout)?.[1])
     const client = new Client(port)
