@@ -93,8 +93,8 @@ export function computeDrainDeadlines(facts: DrainInputs): DrainDeadlines {
 
 /**
  * Until when output waits for a slow client, and for a stalled one: the table "Stalled responses" of
- * docs/reference/shutdown.md. Shutdown code runs after the last socket, and must not lose all its
- * time to one client. `SocketConnection` grants the table's 2 s and 5 s beyond these deadlines, and
+ * docs/dev/rules.md. Shutdown code runs after the last socket, and must not lose all its time to
+ * one client. `SocketConnection` grants the table's 2 s and 5 s beyond these deadlines, and
  * `signalDeadline` limits `stalled`.
  */
 function findOutputDeadlines(facts: DrainInputs, halfTimeAt: number, closeDeadline: number) {
