@@ -90,29 +90,25 @@ export const stateRecovery: Scenario = async (folder) => {
   )
   try {
     await redis.waitUntilListening(port)
-    return await withRig(
-      folder,
-      { app: [app], flags: ['--wait-for-work', 'off'] },
-      async ({ url }) => {
-        const moves = await mapConcurrently(clientCount, clientCount, async () => {
-          const client = io(url, { forceNew: true, transports: ['websocket'] })
-          const pids: number[] = []
-          let hasMissedEvent = false
-          client.on('hello', (pid) => pids.push(pid) === 1 && client.io.engine.close())
-          client.on('missed', () => {
-            hasMissedEvent = true
-          })
-          try {
-            await waitUntil(() => pids.length > 1, 'the client to reconnect')
-            check(client.recovered && hasMissedEvent, 'a client has not recovered')
-            return pids[0] !== pids[1]
-          } finally {
-            client.close()
-          }
+    return await withRig(folder, { app: [app] }, async ({ url }) => {
+      const moves = await mapConcurrently(clientCount, clientCount, async () => {
+        const client = io(url, { forceNew: true, transports: ['websocket'] })
+        const pids: number[] = []
+        let hasMissedEvent = false
+        client.on('hello', (pid) => pids.push(pid) === 1 && client.io.engine.close())
+        client.on('missed', () => {
+          hasMissedEvent = true
         })
-        return `${clientCount} clients recovered, ${moves.filter(Boolean).length} of them in another kid`
-      },
-    )
+        try {
+          await waitUntil(() => pids.length > 1, 'the client to reconnect')
+          check(client.recovered && hasMissedEvent, 'a client has not recovered')
+          return pids[0] !== pids[1]
+        } finally {
+          client.close()
+        }
+      })
+      return `${clientCount} clients recovered, ${moves.filter(Boolean).length} of them in another kid`
+    })
   } finally {
     redis.killAll()
   }
