@@ -23,7 +23,7 @@ import { findTypeChanges } from './surface/type-changes.js'
 
 useRealTimeScale()
 
-/** The intentional removals, by reason. CHANGELOG.md lists each change that users notice. */
+/** The intentional removals, by reason. CHANGELOG.md has a step for each that needs action. */
 const intentionalRemovals: Readonly<Record<string, readonly string[]>> = {
   'with the option preload, kids are not copies of one process any more': [
     'log line: copies of the process that has loaded the handler crash:',
