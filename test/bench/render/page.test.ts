@@ -413,6 +413,6 @@ void test('bench rendering: the README has the headline rows in the order of a n
   const titlesIn = (text = '') => text.match(/(?<=^\| )[A-Za-z].*?(?= +[|*])/gm) ?? []
   const readme = readFileSync(join(root, 'README.md'), 'utf8')
   const titles = titlesIn(readme.split('bench: headlines.')[1]?.split('<!-- end -->')[0])
-  t.equal(titles.length, 1 + 10)
+  t.equal(titles.length, 1 + 11)
   t.strictSame(titles, titlesIn(renderBlocks(results).headlines))
 })

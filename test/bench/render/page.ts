@@ -141,9 +141,12 @@ function headlineRows(results: Results): string[][] {
     section: SectionName,
     scenario: string,
     format: (series: Series) => string,
+    preforkd: Server = 'preforkd',
   ) => [
     isUnresolved(results.sections[section]) ? `${title} **unresolved**` : title,
-    ...mainServers.map((server) => format(new Series(results, section, scenario, server))),
+    ...mainServers
+      .map((server) => (server === 'preforkd' ? preforkd : server))
+      .map((server) => format(new Series(results, section, scenario, server))),
   ]
   const percent = (figure: string) => (series: Series) => formatPercent(series.median(figure))
   const number = (figure: string) => (series: Series) => formatNumber(series.median(figure))
@@ -190,6 +193,13 @@ function headlineRows(results: Results): string[][] {
       'ordinary',
       rateScenario(ordinaryRates.low),
       number('cpuUs'),
+    ),
+    row(
+      'The same with `--kid-output inherit`',
+      'ordinary',
+      rateScenario(ordinaryRates.low),
+      number('cpuUs'),
+      'inherit',
     ),
     row('Settled memory in MB, with 4 Express workers', 'memory', 'express', number('totalMb')),
     row('Peak memory in MB', 'memory', 'express', (series) => {
