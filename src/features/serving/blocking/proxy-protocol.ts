@@ -7,12 +7,17 @@ import type { AdmitClient } from '../../../kid/runtime/contract.js'
 import { isTrustedPeer, type TrustedProxies } from '../../../options/trusted-networks.js'
 import { waitForDescriptor } from '../../../system/descriptors.js'
 import { readPeerAddress } from '../../../system/sockets/connection-ends.js'
-import { ProxyHeaderReader } from '../proxy-protocol/header-reader.js'
+import {
+  closedEarlyReason,
+  hasSentData,
+  ProxyHeaderReader,
+} from '../proxy-protocol/header-reader.js'
 import {
   applyProxiedAddresses,
   hasProxiedAddresses,
   headerTimeoutMs,
 } from '../proxy-protocol/receive.js'
+import { RefusalNotice } from '../sockets/refusal-notice.js'
 import type { BlockingConnection } from './connection.js'
 import { ConnectionError, ConnectionTimeout } from './errors.js'
 import type { BlockingHandler } from './serve-sequentially.js'
@@ -26,8 +31,13 @@ export function withProxyHeader(
   trustedProxies: TrustedProxies,
   admit: AdmitClient = () => true,
 ): BlockingHandler {
+  const notice = new RefusalNotice()
   return (connection, kid) => {
-    receiveProxyHeaderSync(connection, trustedProxies)
+    receiveProxyHeaderSync(connection, trustedProxies, (reason) => {
+      const message = `the connection of ${connection.remoteAddress ?? 'a client'} was closed: ${reason}`
+      notice.countRefusal(kid, 'preforkd.proxy_protocol.refused', message)
+    })
+    notice.hasAccepted = true
     if (!admit(kid, connection.remoteAddress, !hasProxiedAddresses(connection)))
       rejectConnection(connection, 'its client was refused')
     return handler(connection, kid)
@@ -37,11 +47,13 @@ export function withProxyHeader(
 function receiveProxyHeaderSync(
   connection: BlockingConnection,
   trustedProxies: TrustedProxies,
+  countRefusal: (reason: string) => void,
 ): void {
   // After a reset the connection has no addresses, and would pass for that of a Unix socket.
   if (connection.remoteAddress === undefined && readPeerAddress(connection.descriptor) === 'gone')
     rejectConnection(connection, 'the client has reset it')
   if (!isTrustedPeer(trustedProxies, connection)) {
+    if (hasSentData(connection.descriptor)) countRefusal('it is not in trustedProxies')
     rejectConnection(connection, `${connection.remoteAddress} is not in trustedProxies`)
   }
   const deadline = performance.now() + headerTimeoutMs
@@ -49,11 +61,17 @@ function receiveProxyHeaderSync(
   let result = reader.read()
   for (; result === 'more'; result = reader.read()) {
     const remainingMs = Math.ceil(deadline - performance.now())
-    if (remainingMs <= 0)
-      throw new ConnectionTimeout(`the PROXY header was not complete within ${headerTimeoutMs} ms`)
+    if (remainingMs <= 0) {
+      const reason = `the PROXY header was not complete within ${headerTimeoutMs} ms`
+      countRefusal(reason)
+      throw new ConnectionTimeout(reason)
+    }
     waitForDescriptor(connection.descriptor, 'readable', remainingMs)
   }
-  if ('refusal' in result) rejectConnection(connection, result.refusal)
+  if ('refusal' in result) {
+    if (result.refusal !== closedEarlyReason) countRefusal(result.refusal)
+    rejectConnection(connection, result.refusal)
+  }
   applyProxiedAddresses(connection, result.addresses)
 }
 

@@ -9,6 +9,11 @@ const peekBuffer = Buffer.allocUnsafeSlow(maxHeaderBytes)
 /** Why a connection without a complete header is refused. */
 export const closedEarlyReason = 'it closed before sending a complete PROXY header'
 
+/** Whether an untrusted peer has sent anything yet, unlike a health check. Never blocks. */
+export function hasSentData(fd: number): boolean {
+  return tryPeek(fd, peekBuffer) > 0
+}
+
 /** A handler may pass its descriptor to a child process, which cannot get bytes that we have read. */
 export class ProxyHeaderReader {
   readonly #fd: number

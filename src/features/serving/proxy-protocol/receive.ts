@@ -5,7 +5,7 @@ import { setReadTimeout } from '../../../kid/runtime/handler/after-poll.js'
 import { isTrustedPeer, type TrustedProxies } from '../../../options/trusted-networks.js'
 import { close, tryDuplicate } from '../../../system/descriptors.js'
 import { FdWatcher } from '../../../system/watch.js'
-import { closedEarlyReason, ProxyHeaderReader } from './header-reader.js'
+import { closedEarlyReason, hasSentData, ProxyHeaderReader } from './header-reader.js'
 import type { ProxiedAddresses } from './parse.js'
 
 /**
@@ -20,23 +20,24 @@ export const headerTimeoutMs = 5_000
  * parser, never see the header, and `bytesRead` excludes it. Call it before the socket has read.
  *
  * Resolves with `ok`, or with a log message that explains why the socket was destroyed: an
- * untrusted peer, an invalid header, a timeout or an early close. Never rejects. Leaves an `error`
- * listener on the socket.
+ * untrusted peer, an invalid header, a timeout or an early close. `mayBeHealthCheck` is set if the
+ * peer may only have connected and closed. Never rejects. Leaves an `error` listener on the socket.
  */
 export async function receiveProxyHeader(
   socket: Socket,
   trustedProxies: TrustedProxies,
   timeoutMs = headerTimeoutMs,
-): Promise<string> {
+): Promise<'ok' | { readonly message: string; readonly mayBeHealthCheck: boolean }> {
   const peer = socket.remoteAddress ?? 'a client'
   // Never removed, because the handler adds its own listener only later.
   socket.on('error', () => {})
-  const refuse = (reason: string) => {
+  const refuse = (reason: string, mayBeHealthCheck = reason === closedEarlyReason) => {
     socket.destroy()
-    return `the connection of ${peer} was closed: ${reason}`
+    return { message: `the connection of ${peer} was closed: ${reason}`, mayBeHealthCheck }
   }
-  if (!isTrustedPeer(trustedProxies, socket)) return refuse('it is not in trustedProxies')
   const { _handle: handle } = socket as Socket & { readonly _handle: StreamHandle | null }
+  if (!isTrustedPeer(trustedProxies, socket))
+    return refuse('it is not in trustedProxies', handle === null || !hasSentData(handle.fd))
   if (handle === null) return refuse(closedEarlyReason)
   const reader = new ProxyHeaderReader(handle.fd)
   // The header has nearly always arrived by now.

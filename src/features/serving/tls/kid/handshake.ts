@@ -6,6 +6,7 @@ import { setReadTimeout } from '../../../../kid/runtime/handler/after-poll.js'
 import { bindToOwnContext } from '../../../../kid/runtime/handler/fresh-context.js'
 import type { Handler } from '../../../../kid/runtime/handler/handler.js'
 import type { ConnectionSocket } from '../../sockets/connection-socket.js'
+import { RefusalNotice } from '../../sockets/refusal-notice.js'
 import { adoptTlsSocket, type SecureSocket } from '../../sockets/secure-socket.js'
 import type { TlsServers } from './server.js'
 import { readServerName } from './sni.js'
@@ -35,6 +36,7 @@ export function withTlsHandshake(
   timeoutMs: number,
 ): Handler {
   const handshakes = new Set<ConnectionSocket>()
+  const notice = new RefusalNotice()
   // With a single server, the SNI name is not needed.
   const singleServer = allServers.length === 1 ? allServers[0] : undefined
   for (const server of allServers) {
@@ -62,9 +64,12 @@ export function withTlsHandshake(
   const dropSilentLater = () => void setTimeout(dropSilentClients, silentClientAfterMs).unref()
   return async (plain, kid) => {
     const socket = plain as ConnectionSocket
-    // Any client can cause this, so log it at debug level only.
-    const logFailure = (reason: string) =>
-      kid.log.debug({ event: 'preforkd.tls.handshake_failed' }, `no TLS with a client: ${reason}`)
+    const logFailure = (reason: string) => {
+      const event = 'preforkd.tls.handshake_failed'
+      const message = `no TLS with a client: ${reason}`
+      kid.log.debug({ event }, message)
+      if (reason !== disconnectedMessage) notice.countRefusal(kid, event, message)
+    }
     if (socket.destroyed) return logFailure(disconnectedMessage)
     const slot = slotOf(kid)
     if (parks) {
@@ -101,7 +106,10 @@ export function withTlsHandshake(
     })
     cancelTimeout()
     handshakes.delete(socket)
-    if (!(outcome instanceof Error)) return boundHandler(outcome, kid)
+    if (!(outcome instanceof Error)) {
+      notice.hasAccepted = true
+      return boundHandler(outcome, kid)
+    }
     socket.wasRefused = true
     const { code = '', message, reason = message } = outcome
     return logFailure(messagesByCode[code] ?? reason)

@@ -36,7 +36,9 @@ async function serve(t: Test, after: (socket: Socket) => void, options: Options 
   let outcome = Promise.resolve('')
   const server = createServer((socket) => {
     arrivedSocket = socket
-    outcome = receiveProxyHeader(socket, parseTrustedProxies(trusted), timeout)
+    outcome = receiveProxyHeader(socket, parseTrustedProxies(trusted), timeout).then((result) =>
+      result === 'ok' ? result : result.message,
+    )
     void outcome.then((result) => {
       if (result === 'ok') after(socket)
     })

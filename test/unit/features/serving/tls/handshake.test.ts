@@ -58,6 +58,7 @@ async function serve(t: Test, pair: CertificatePair, { parks = true, ca = '' } =
     },
   })
   const log = {
+    info() {},
     debug: (_: object, line: string) => seen.log.push(line.replace('no TLS with a client: ', '')),
   }
   const { address, connections } = await startAccepting(t, anyPath(t), {
