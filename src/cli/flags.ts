@@ -7,6 +7,7 @@ import { UsageError } from '../common/errors.js'
 import { packageVersion } from '../common/package.js'
 import { describeDefault } from '../options/auto.js'
 import { servingOptionNames } from '../options/contradictions.js'
+import { logLevels } from '../options/definitions/logs.js'
 import { isOpposite } from '../options/did-you-mean.js'
 import type { OptionTexts } from '../options/option-text.js'
 import { flagName } from '../options/option-text.js'
@@ -307,9 +308,17 @@ const serverFlagHints: ReadonlyMap<string, string> = new Map([
 const herdHint = 'to test your own server, start it, and type preforkd herd test PORT'
 const herdFlagHints = new Map(servingOptionNames.map((name) => [flagName(name), herdHint]))
 
+/** The error for a flag without its value. It lists the choices of a placeholder such as `a|b`. */
+export function describeMissingValue(flag: string, placeholder = ''): string {
+  const choices = flag === '--log-level' ? logLevels : placeholder.split('|')
+  if (choices.length === 1) return `${flag} requires a value`
+  return `${flag} requires a value: ${choices.slice(0, -1).join(', ')} or ${choices.at(-1)}`
+}
+
 function formatCommanderError(error: CommanderError, hints?: ReadonlyMap<string, string>): string {
-  const missingArgMatch = /'(--\S+) [^']*' argument missing/.exec(error.message)
-  if (missingArgMatch !== null) return `${missingArgMatch[1]} requires a value`
+  const missingArgMatch = /'(--\S+) <?([^'>]*)>?' argument missing/.exec(error.message)
+  if (missingArgMatch !== null)
+    return describeMissingValue(missingArgMatch[1] as string, missingArgMatch[2])
   // A short flag may be joined to its value, as in `-w4`.
   const [, flag = ''] = /^error: unknown option '(--[^'=]+|-\w(?![a-z]))/.exec(error.message) ?? []
   const hint = hints?.get(flag) ?? pm2FlagHints.get(flag)

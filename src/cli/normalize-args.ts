@@ -10,7 +10,7 @@ import { flagName } from '../options/option-text.js'
 import { getOptionDefinition, textOptionNames } from '../options/registry.js'
 import { nodeExecutable } from '../system/processes/start-process.js'
 import { findCommand, findCommandByName, isAppEntry, suggestCommand } from './commands.js'
-import { cliOnlyFlags, hasOptionalValue } from './flags.js'
+import { cliOnlyFlags, describeMissingValue, hasOptionalValue } from './flags.js'
 import { explainControlArgs, translatePm2Command } from './pm2-commands.js'
 import { subcommands } from './subcommands.js'
 
@@ -175,7 +175,10 @@ function normalizeFlags(argv: readonly string[], cwd: string, expand: ExpandComm
     } else if (value === 'switch' && !isSwitchValue(word, next ?? '', cwd)) words.push(`${word}=on`)
     else if (value === 'optional' && (next === undefined || next.startsWith('-'))) words.push(word)
     else if (next === undefined || valueKinds.has(next)) {
-      throw new UsageError(`${arg} requires a value`)
+      const name = textOptionNames.find((each) => flagName(each) === word)
+      throw new UsageError(
+        describeMissingValue(arg, name && getOptionDefinition(name).kind.placeholder),
+      )
     } else if (
       value === 'optional' &&
       (isAppEntry(next, cwd) || expand(argv.slice(index + 1), words))

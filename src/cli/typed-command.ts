@@ -99,7 +99,7 @@ export class TypedCommand implements CommandVariables {
       commandApp = expandCommand(this.words, this.#cwd)
     } catch (error) {
       if (!(error instanceof UsageError)) throw error
-      return [`${fallback}, but a restart would fail: ${firstLineOfError(error)}`]
+      return [`${fallback}, but a new start would fail: ${firstLineOfError(error)}`]
     }
     if (commandApp === undefined) return [`${fallback}: ${typed} is no longer an installed command`]
     this.#commandApp = { ...this.#commandApp, appAndArgs: commandApp.appAndArgs }

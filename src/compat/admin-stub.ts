@@ -7,7 +7,7 @@ import type { Socket } from 'node:net'
 
 const responseBody = `${JSON.stringify({
   error:
-    'a different preforkd version was installed over the one this server runs: upgrade it (USR2), or restart it',
+    'a different preforkd version was installed over the one this server runs: upgrade it (USR2), or stop it and start it again',
 })}\n`
 
 const responseHead = [

@@ -21,7 +21,7 @@ export function decodeKidSettings(text: string, env: NodeJS.ProcessEnv): Decoded
   const { version = 1, ...written } = JSON.parse(text)
   if (version > settingsVersion) {
     throw new KidError(
-      'the files of preforkd were replaced by an earlier release: restart the server, or upgrade it (USR2)',
+      'the files of preforkd were replaced by an earlier release: stop the server and start it again, or upgrade it (USR2)',
     )
   }
   const settings = 'serves' in written ? written : convertFirstReleaseSettings(written)

@@ -247,6 +247,11 @@ export function formatNamedAddress(address: ListenAddress): string {
   return isListenerName(address.name) ? `${address.name}=${addressText}` : addressText
 }
 
+/** False if either address has no port. */
+export function hasSamePort(one: ListenAddress, other: ListenAddress): boolean {
+  return 'port' in one && 'port' in other && one.port === other.port
+}
+
 /** Whether the addresses are the same, but a listener's name or a socket's mode or owner is not. */
 export function differOnlyInSocketSettings(
   before: readonly ListenAddress[],

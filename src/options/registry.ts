@@ -28,7 +28,7 @@ import { slowRequestOptionDefinitions } from './definitions/slow-requests.js'
 import { stickyOptionDefinitions } from './definitions/sticky.js'
 import { tlsOptionDefinitions, tlsOptionRules } from './definitions/tls.js'
 import { watchOptionDefinitions } from './definitions/watch.js'
-import { differOnlyInSocketSettings } from './listen-address.js'
+import { differOnlyInSocketSettings, formatListenAddress, hasSamePort } from './listen-address.js'
 import type {
   CrossOptionRule,
   OptionConsumer,
@@ -290,6 +290,22 @@ export function findRestartOptions(before: Options, after: Options): string[] {
     differOnlyInSocketSettings([before[name] ?? []].flat(), [after[name] ?? []].flat()),
   )
   return [...addressNames, ...names]
+}
+
+/**
+ * Whether an upgrade surely applies `after`. The new parent inherits the scheduling policy and the
+ * open sockets, and cannot bind another address on their ports.
+ */
+export function canUpgradeApply(before: Options, after: Options): boolean {
+  if (before.backlog !== after.backlog || before.scheduling !== after.scheduling) return false
+  const addressesOf = ({ listen, status, agent }: Options) =>
+    [listen, status ?? [], agent ?? []].flat()
+  const open = addressesOf(before)
+  return addressesOf(after).every((address) => {
+    const same = open.find((each) => formatListenAddress(each) === formatListenAddress(address))
+    if (same !== undefined) return !differOnlyInSocketSettings([same], [address])
+    return !open.some((each) => hasSamePort(each, address))
+  })
 }
 
 /**

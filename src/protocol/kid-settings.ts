@@ -95,7 +95,10 @@ export interface KidSettings extends Pick<Options, OptionNamesReadBy<'kid'>>, Cr
   readonly longRunningFd?: number
   /** Set instead once a kid of the same generation has reported that. */
   readonly isLongRunning?: boolean
-  /** The pipe on which such an app reports `loaded`, and a script also `finished`. */
+  /**
+   * The pipe on which such an app reports `loaded`, and a script also `finished`. In a reload, an app
+   * with clients reports the addresses of `listen` that it has not claimed.
+   */
   readonly progressFd?: number
   /** The previous release finished loading, so this one probably has no top-level loop either. */
   readonly isExpectedToLoad?: boolean

@@ -137,9 +137,12 @@ following options are exceptions, which a reload cannot change:
 ${markdownTable(
   ['what a change needs', 'options'],
   [
-    ['An upgrade or a restart. A reload is refused.', optionsRequiring('upgrade').join(', ')],
     [
-      'An upgrade or a restart. A reload warns and keeps the old value. An upgrade applies `backlog` only to new addresses.',
+      'An upgrade, or a stop and a start. A reload is refused.',
+      optionsRequiring('upgrade').join(', '),
+    ],
+    [
+      'The same, but a reload only warns. An upgrade keeps batch `scheduling`, and the `backlog` of open addresses.',
       optionsRequiring('restart').join(', '),
     ],
   ],

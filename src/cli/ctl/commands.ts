@@ -10,6 +10,7 @@ import { parseListenAddress } from '../../options/listen-address.js'
 import type { RollbackResult } from '../../parent/server/reloads.js'
 import { startProcess } from '../../system/processes/start-process.js'
 import { type ControlClient, RequestRefusedError } from './client.js'
+import { warnAboutOldVersion } from './deploy-warnings.js'
 import { formatDrainCuts } from './drain-cuts.js'
 import {
   type EventReport,
@@ -29,7 +30,7 @@ import { runReload } from './reload.js'
 import type { StatusResponse } from './status-response.js'
 import { stopAndWaitForExit } from './stop.js'
 import { runUpgrade } from './upgrade.js'
-import { type CommandName, commandUsages } from './usage.js'
+import { type CommandName, commandUsages, serverListCommands } from './usage.js'
 
 /** The inputs of one ctl command. */
 export interface CommandContext {
@@ -110,6 +111,7 @@ const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) =>
     const status = await controlClient.getStatus()
     write(json ? `${JSON.stringify(status.raw)}\n` : formatServerStatus(status, isBrief))
     if (mustBeReady) await controlClient.assertReady()
+    else if (!json) warnAboutOldVersion(status)
   },
   kids: createGetCommand<StatusResponse['kids']>('/kids?clients', (kids) =>
     formatTable(kidColumns(Date.now(), kids), kids),
@@ -303,8 +305,10 @@ export function assertValidCommand(
   if (argSpec.includes('...')) return
   const extraArg = args[argSpec.split(' ').filter(Boolean).length]
   if (extraArg === undefined) return
+  const mayBeName = /^[a-z]/i.test(extraArg) && !serverListCommands.includes(name)
+  const hint = mayBeName ? `; to select a server, use preforkd ctl ${name} --name ${extraArg}` : ''
   throw new UsageError(
-    `unexpected argument ${JSON.stringify(extraArg)}: ctl ${name} takes ${argSpec || 'no arguments'}`,
+    `unexpected argument ${JSON.stringify(extraArg)}: ctl ${name} takes ${argSpec || 'no arguments'}${hint}`,
   )
 }
 

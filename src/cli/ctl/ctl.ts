@@ -10,10 +10,12 @@ import { writeErrorLines } from '../../system/processes/journal.js'
 import { exitOnStdoutError } from '../output-errors.js'
 import { type ControlClient, ctlExitCodes, NoServerError } from './client.js'
 import { assertValidCommand, runCtlCommand } from './commands.js'
+import { warnAboutOldVersion } from './deploy-warnings.js'
 import { chooseServer, findAllServers, findSupervisors } from './discovery.js'
 import { countRestarts, formatServerList } from './format-reports.js'
 import { runOnServerGroups, runOnTargets } from './list-commands.js'
 import { phaseByState } from './member-states.js'
+import { withoutOutsiders } from './outsiders.js'
 import { chooseAllTargets, chooseTargets } from './targets.js'
 import {
   type AdminInvocation,
@@ -94,7 +96,9 @@ export async function runList({ json = false, all = false }: AdminInvocation): P
     findSupervisors(),
   ])
   const reports = responsiveServers.map(({ report }) => report)
-  const allMembers = lists.flatMap(({ report }) => report.servers)
+  const allMembers = (
+    await Promise.all(lists.map((list) => withoutOutsiders(list, responsiveServers)))
+  ).flat()
   const members = allMembers.filter(({ pid }) => all || pid !== undefined)
   const stopped = members.filter(({ pid }) => pid === undefined)
   for (const { error } of unresponsiveServers)
@@ -114,6 +118,7 @@ export async function runList({ json = false, all = false }: AdminInvocation): P
   } else if (reports.length + stopped.length > 0) writeToStdout(formatServerList(reports, members))
   else if (unresponsiveServers.length === 0)
     throw new NoServerError('no servers are running for this user')
+  if (!json) for (const report of reports) warnAboutOldVersion(report)
   const hidden = allMembers.filter((member) => !json && !members.includes(member))
   if (hidden.length > 0) {
     const names = hidden.map(({ name, state }) => `${name} (${phaseByState[state]})`).join(', ')

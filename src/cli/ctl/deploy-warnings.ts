@@ -1,11 +1,14 @@
-/** Warnings after a reload or an upgrade that has succeeded, but may surprise the user. */
+/** Warnings about a deploy that has succeeded, but has not changed what the user may expect. */
 
 import { resolveDirectorySymlinks, workingDirectory } from '../../common/directory.js'
 import { PreforkdError } from '../../common/errors.js'
+import { packageVersion } from '../../common/package.js'
+import { hasClosedListeners } from '../../core/state.js'
 import { findProjectOrDirectory, type Project } from '../../features/admin/project.js'
 import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 import { isOtherProject } from '../project-match.js'
 import type { ControlClient } from './client.js'
+import { supervisorPid } from './discovery.js'
 import type { StatusResponse } from './status-response.js'
 
 /** Call this after a successful reload. */
@@ -49,6 +52,28 @@ export function describeOtherRelease(
       ? 'start the server through a symlink such as current, which a reload then follows'
       : `point ${link} to it, and reload again`
   return `the server still runs ${current}; to deploy ${own.realPath}, where you are, ${remedy}`
+}
+
+/** Warns if preforkd was updated, because a reload keeps the old version, even in new kids. */
+export function warnAboutOldVersion(report: StatusResponse): void {
+  const { name, pid, version, options } = report
+  if (!isOlderVersion(version, packageVersion()) || hasClosedListeners(report)) return
+  const isUpgradeOff = options.some(({ name, value }) => name === 'upgrade' && value === 'off')
+  // Neither a container's first process nor a server of a list can be upgraded.
+  const canUpgrade = !isUpgradeOff && pid !== 1 && supervisorPid(pid) === undefined
+  const remedy = `${canUpgrade ? `run preforkd ctl upgrade --pid ${pid}, or ` : ''}stop the server and start it again`
+  printWarning(
+    `the server ${name || `with pid ${pid}`} still runs preforkd ${version}, and this command is ${packageVersion()}; a reload does not change that: ${remedy}`,
+  )
+}
+
+/** Ignores a prerelease suffix. False if either is no version. */
+export function isOlderVersion(version: string, other: string): boolean {
+  const toNumber = (text: string): number => {
+    const [, major, minor, patch] = /^(\d+)\.(\d+)\.(\d+)/.exec(text) ?? []
+    return Number(major) * 1e8 + Number(minor) * 1e4 + Number(patch)
+  }
+  return toNumber(version) < toNumber(other)
 }
 
 /** On stderr, so that it also shows with `--json`. */

@@ -10,7 +10,7 @@ import type { ReloadReport } from '../../parent/server/reloads.js'
 import { formatCanaryHeadline, formatFailureComparison } from './canary-text.js'
 import { type ControlClient, RequestRefusedError } from './client.js'
 import { assertCanarySupport, assertEnvironmentSupport } from './compat/older-server.js'
-import { warnAboutOtherRelease } from './deploy-warnings.js'
+import { warnAboutOldVersion, warnAboutOtherRelease } from './deploy-warnings.js'
 import { printDrainCutsAfterReload, RunningRequestsNotice } from './drain-cuts.js'
 import type { StatusResponse } from './status-response.js'
 
@@ -71,6 +71,7 @@ export async function runReload(context: ReloadContext): Promise<void> {
     const { warnings = [], ...report } = answer as ReloadResponse
     const lines = [describeReloadResult(report), ...warnings]
     write(json ? `${JSON.stringify(answer)}\n` : `${lines.join('\n')}\n`)
+    if (!json && reportBefore !== undefined) warnAboutOldVersion(reportBefore)
     await warnAboutOtherRelease(controlClient)
     if (!json) await printDrainCutsAfterReload(controlClient, startedAt, notice, write)
   } catch (error) {

@@ -94,6 +94,7 @@ const serverStatusShape = objectShape({
   name: textShape,
   pid: numberShape,
   url: textShape,
+  version: optionalShape(textShape),
   phase: textShape,
   kids: kidsShape,
   listeners: listenersShape,

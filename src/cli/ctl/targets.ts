@@ -28,6 +28,7 @@ import {
   selectServer,
 } from './discovery.js'
 import { isAboutToStart } from './member-states.js'
+import { withoutOutsiders } from './outsiders.js'
 
 /** One server that a command applies to. */
 export interface CommandTarget {
@@ -66,7 +67,7 @@ export async function chooseTargets(
     if (supervisor !== undefined && (matches.length === 0 || isOwnProcess(supervisor))) {
       if (name === undefined)
         return {
-          servers: listTargets(supervisor, await findSelectableServers()),
+          servers: await listTargets(supervisor, await findSelectableServers()),
           supervisor,
           selectionKind: 'list',
         }
@@ -121,13 +122,13 @@ export async function chooseAllTargets(): Promise<CommandTargets[] | undefined> 
       .filter((each) => isSelected(each) && isStandaloneServer(each.pid))
       .map(({ pid, error }) => ({ name: `pid ${pid}`, error })),
   ]
-  const groups = lists.map(
-    (supervisor): CommandTargets => ({
-      servers: listTargets(supervisor, servers),
+  const groups: CommandTargets[] = []
+  for (const supervisor of lists)
+    groups.push({
+      servers: await listTargets(supervisor, servers),
       supervisor,
       selectionKind: 'list',
-    }),
-  )
+    })
   if (singles.length > 0) groups.push({ servers: singles, selectionKind: 'server' })
   if (groups.length === 0) throw new NoServerError('no servers are running for this user')
   return groups
@@ -207,7 +208,7 @@ async function chooseDefaultTargets(
   }
   const [supervisor, otherList] = findCandidates()
   if (supervisor !== undefined && otherList === undefined && !isOtherProjectsList(supervisor)) {
-    return { servers: listTargets(supervisor, servers), supervisor, selectionKind: 'nothing' }
+    return { servers: await listTargets(supervisor, servers), supervisor, selectionKind: 'nothing' }
   }
   const hint = localLists
     .map(({ report }) => `; --pid ${report.pid} selects all servers of ${report.file}`)
@@ -267,10 +268,10 @@ function isUnambiguousTarget(
   return command === 'status' || !hasLocalOther
 }
 
-function listTargets(list: FoundSupervisor, servers: SearchResult): CommandTarget[] {
+async function listTargets(list: FoundSupervisor, servers: SearchResult): Promise<CommandTarget[]> {
   const found = servers.responsiveServers.filter((each) => haveSameOwner(each, list))
   const silent = servers.unresponsiveServers.filter((each) => haveSameOwner(each, list))
-  return list.report.servers.map((member) => ({
+  return (await withoutOutsiders(list, found)).map((member) => ({
     name: member.name,
     controlClient: found.find((server) => server.report.pid === member.pid)?.controlClient,
     error: silent.find(({ pid }) => pid === member.pid)?.error,

@@ -3,7 +3,7 @@
 import { isSameFile } from '../../common/directory.js'
 import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { runningExecutable } from '../../system/processes/start-process.js'
-import { fetchNodeForUpgrade } from './compat/older-server.js'
+import { fetchNodeForUpgrade, rethrowWithoutReloadAdvice } from './compat/older-server.js'
 import { appForksWarning, fetchStatusIfPossible, printWarning } from './deploy-warnings.js'
 import type { ReloadContext } from './reload.js'
 
@@ -21,7 +21,9 @@ export async function runUpgrade({
   const statusBefore = await fetchStatusIfPossible(controlClient)
   const query =
     env === undefined ? '' : `?${new URLSearchParams({ node: resolvePreforkdCommand().nodePath })}`
-  const answer = await controlClient.postAndWait(`/upgrade${query}`, undefined, env)
+  const answer = await controlClient
+    .postAndWait(`/upgrade${query}`, undefined, env)
+    .catch(rethrowWithoutReloadAdvice)
   write(json ? `${JSON.stringify(answer)}\n` : 'the new parent is up\n')
   const { warnings = [] } = answer as { readonly warnings?: readonly string[] }
   for (const warning of warnings) printWarning(warning)

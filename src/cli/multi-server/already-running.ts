@@ -5,14 +5,12 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isSameFile } from '../../common/directory.js'
-import { PreforkdError } from '../../common/errors.js'
-import type { ListReport } from '../../features/admin/list-report.js'
 import { isStartedByPreforkd } from '../../features/operations/service/supervised.js'
 import { SlowServerError } from '../ctl/client.js'
-import { mayBeStartedFrom } from '../ctl/compat/server-status.js'
 import {
   assertNoSilentNamesake,
   type FoundServer,
+  type FoundSupervisor,
   findServers,
   findSupervisors,
   isActive,
@@ -21,6 +19,7 @@ import {
   supervisorPid,
 } from '../ctl/discovery.js'
 import { phaseByState } from '../ctl/member-states.js'
+import { wasStartedFromFile, withoutOutsiders } from '../ctl/outsiders.js'
 import { statusTimeoutMs } from '../repeated-start.js'
 import type { ServerFlags } from '../server-flags.js'
 import { waitForProcessExit } from '../system/process-exit.js'
@@ -42,9 +41,10 @@ export async function withoutRunningServers(
   names: readonly string[],
 ): Promise<readonly string[]> {
   const { file } = list
-  const runningList = (await findSameLists(list)).find(({ isStopping }) => !isStopping)
+  const runningList = (await findSameLists(list)).find(({ report }) => !report.isStopping)
   if (runningList !== undefined) {
-    const states = runningList.servers.map(({ name, state }) =>
+    const members = await withoutOutsiders(runningList, (await findServers()).responsiveServers)
+    const states = members.map(({ name, state }) =>
       state === 'up' ? name : `${name} (${phaseByState[state]})`,
     )
     printAlreadyRunning(
@@ -63,13 +63,13 @@ export async function withoutRunningServers(
 }
 
 /** A list must share a name too, because a file may derive its names from the environment. */
-async function findSameLists({ file, serverNames }: ListIdentity): Promise<ListReport[]> {
+async function findSameLists({ file, serverNames }: ListIdentity): Promise<FoundSupervisor[]> {
   return (await findSupervisors())
     .filter(isOwnProcess)
-    .map(({ report }) => report)
     .filter(
-      (each) =>
-        isSameFile(each.file, file) && each.servers.some(({ name }) => serverNames.includes(name)),
+      ({ report }) =>
+        isSameFile(report.file, file) &&
+        report.servers.some(({ name }) => serverNames.includes(name)),
     )
 }
 
@@ -79,8 +79,8 @@ export async function waitForStoppingServers(
   names: readonly string[],
 ): Promise<void> {
   // A supervisor also knows a server that has not got its signal yet, or has no socket.
-  const stoppingMembers = (await findSameLists(list)).flatMap((each) =>
-    each.isStopping ? each.servers : [],
+  const stoppingMembers = (await findSameLists(list)).flatMap(({ report }) =>
+    report.isStopping ? report.servers : [],
   )
   const waits = names.map(async (name) => {
     const pid =
@@ -91,7 +91,8 @@ export async function waitForStoppingServers(
     while (!(await waitForProcessExit(pid, stopCheckIntervalMs)))
       assertNoSilentNamesake(await findServers({ pid: `${pid}` }))
     // Until its supervisor has reaped it, that still reports it as running.
-    const hasMember = ({ servers }: ListReport): boolean => servers.some((each) => each.pid === pid)
+    const hasMember = ({ report }: FoundSupervisor): boolean =>
+      report.servers.some((each) => each.pid === pid)
     while ((await findSameLists(list)).some(hasMember)) await sleep(reapPollIntervalMs)
   })
   await Promise.all(waits)
@@ -146,20 +147,6 @@ async function findCopies(
     else running.push(server)
   }
   return { running, stopping }
-}
-
-async function wasStartedFromFile(
-  { controlClient, report }: FoundServer,
-  file: string,
-): Promise<boolean> {
-  try {
-    const { files } = await controlClient.get<{ files: string[] }>('/configuration')
-    return files.some((each) => isSameFile(each, file))
-  } catch (error) {
-    if (!(error instanceof PreforkdError)) throw error
-    const isInList = supervisorPid(report.pid) !== undefined
-    return isInList && mayBeStartedFrom(report, file)
-  }
 }
 
 /** Tells the user why nothing, or not everything, is started. */

@@ -277,7 +277,9 @@ export function newKid(
 
 /** Whether a kid may be ordered for connections of this listener. */
 export function servesListener(
-  { servedListeners: listeners }: Kid,
+  {
+    servedListeners: listeners,
+  }: { readonly servedListeners: ReadonlySet<ListenerNumber> | undefined },
   listener: ListenerNumber,
 ): boolean {
   return listeners === undefined || listeners.has(listener)

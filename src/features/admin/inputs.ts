@@ -21,7 +21,7 @@ export interface AdminInputs {
   /** The handlers' own metrics, in the Prometheus text format. */
   appMetrics(): Promise<string>
   /** What the serving generation's reload could not apply, for the caller of that reload. */
-  reloadWarnings(): readonly string[] | undefined
+  reloadWarnings(): readonly string[]
   /**
    * Starts a run of a scheduled job.
    * @throws UsageError if that is not possible now

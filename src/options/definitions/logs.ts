@@ -25,7 +25,8 @@ const loggerKind: OptionKind<Logger, Logger> = {
   format: () => 'a pino logger',
 }
 
-const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const
+/** The values of `logLevel`. */
+export const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const
 
 export const logOptionDefinitions = {
   logLevel: {

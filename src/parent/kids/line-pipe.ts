@@ -20,17 +20,21 @@ const newline = 0x0a
 /** Receives complete lines, and their number. */
 type OnLines = (lines: string, count: number) => void
 
+/** `flush` delivers the lines that the kid has written so far. */
+export type LinePipe = KidResource & { flush(): void }
+
 /**
  * Opens the pipe, whose fd the kid finds under `name` in its settings.
  * @throws SystemError if the parent is out of file descriptors
  */
-export function openLinePipe(name: string, onLines: OnLines, openPipe: OpenPipe): KidResource {
+export function openLinePipe(name: string, onLines: OnLines, openPipe: OpenPipe): LinePipe {
   const pipe = new OutputPipe(readLines(onLines), openPipe)
   return {
     fds: { [name]: pipe.kidFd },
     start: () => pipe.start(),
     onSpawnFailed: () => pipe.abandon(),
     end: () => pipe.end(),
+    flush: () => pipe.readRest(),
   }
 }
 

@@ -98,7 +98,7 @@ export class OutputPipe {
     await pTimeout(this.#ended.promise, { milliseconds: eofTimeoutMs, fallback: () => undefined })
     // A busy parent may not have read the kid's last lines yet, which usually explain its death.
     if (keepOpen === undefined) return this.readRestAndClose()
-    this.#readRest()
+    this.readRest()
     // The remaining writer is throttled like a live kid.
     this.#isKidDead = false
     if (!this.#isClosed) keepOpen(this)
@@ -106,7 +106,7 @@ export class OutputPipe {
 
   /** Reads what the pipe holds now, and closes it. Idempotent. */
   readRestAndClose(): void {
-    this.#readRest()
+    this.readRest()
     this.close()
   }
 
@@ -139,7 +139,8 @@ export class OutputPipe {
       this.#pauseReading(Math.min(performance.now() - startedAt, throttlePauseMs))
   }
 
-  #readRest(): void {
+  /** Reads what the pipe holds now, even if this turn's budget is used up. */
+  readRest(): void {
     for (let count = 0; count < maxFinalReads && !this.#isClosed; count++)
       if (this.#readChunk(bulkBuffer) < bulkBuffer.length) return
   }

@@ -22,8 +22,6 @@ export function buildCoreSettings(
 ): CoreSettings {
   const { takesOrders, mayPark, startsAlone: startsFirstKidAlone } = kidTraitsOf(options.serves)
   const isApp = options.serves.kind === 'app'
-  // An app may have a lot to do before it listens, and a paused kid waits for a person.
-  const mayStartSlowly = isApp || options.inspectBrk !== undefined
   const coreEntries = Object.entries(pickOptionsForConsumer('core', options)).map(
     ([name, value]) => [name, value === undefined || value === 'never' ? never : value],
   )
@@ -31,8 +29,7 @@ export function buildCoreSettings(
     ...(Object.fromEntries(coreEntries) as {
       [Name in OptionNamesReadBy<'core'>]: CoreSettings[Name]
     }),
-    readyTimeout:
-      mayStartSlowly && !options.given.includes('readyTimeout') ? never : options.readyTimeout,
+    readyTimeout: hasReadyTimeout(options) ? options.readyTimeout : never,
     lateAfter: scaledLateAfter(options, timeScale) ?? never,
     drainsOnReadyTimeout: isApp,
     appsCallListen: options.listen.length === 0,
@@ -68,4 +65,9 @@ function stopsAtFullCores({ serves, slots, fixed, overload, shedAfter, given }: 
   const mayShed = overload === 'abrupt' || shedAfter !== undefined
   const isAutomatic = !fixed && !given.includes('minSpare')
   return serves.kind === 'handler' && slots === 1 && isAutomatic && !mayShed
+}
+
+/** An app may have a lot to do before it listens, and a paused kid waits for a person. */
+export function hasReadyTimeout({ serves, inspectBrk, given }: Options): boolean {
+  return given.includes('readyTimeout') || (serves.kind !== 'app' && inspectBrk === undefined)
 }

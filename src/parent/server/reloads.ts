@@ -11,6 +11,7 @@ import { mustKeepFirstIndex } from '../../core/pool/pool.js'
 import { isSideBySideCheck, rolloutChangingPool } from '../../core/rollout/rollout-record.js'
 import { applyOptionChanges, type OptionChanges } from '../../options/parse.js'
 import {
+  canUpgradeApply,
   findRestartOptions,
   findUnreloadableChanges,
   keepRestartOptions,
@@ -76,17 +77,21 @@ export class ReloadController {
   lastReport: ReloadReport | undefined
   readonly changeQueue: ChangeQueue
   readonly #lifecycle: ServerLifecycle
+  readonly #canUpgrade: () => boolean
   #queuedReload: QueuedReload | undefined
   /** The result of the current or last reload. */
   #reloadResult = new Deferred()
   /** The abort signal of that reload. */
   #reloadAbortSignal = new AbortController().signal
+  /** The options that it deploys. */
+  #reloadOptions: Options | undefined
   /** Why that reload has asked for no check. */
   #checkSkipReason: string | undefined
   /** The last kid of the release under test that has died. */
   #deadCanary: DeadKid | undefined
 
-  constructor(lifecycle: ServerLifecycle) {
+  constructor(lifecycle: ServerLifecycle, canUpgrade: () => boolean) {
+    this.#canUpgrade = canUpgrade
     this.#lifecycle = lifecycle
     this.changeQueue = lifecycle.changeQueue
   }
@@ -98,7 +103,7 @@ export class ReloadController {
   requestReload(requested: Options, mode: ReloadMode = {}): Promise<void> {
     validateReloadMode(mode)
     const options = keepRestartOptions(this.#lifecycle.options, requested)
-    const parent = this.#validateReloadOptions(options)
+    const parent = this.#validateReloadOptions(options, requested)
     return this.#enqueueReload({ options: requested, changes: new Map(), mode }, (signal, merged) =>
       this.#deployOptions(parent, options, requested, signal, merged.mode),
     )
@@ -169,7 +174,7 @@ export class ReloadController {
    */
   reloadNow(requested: Options, signal: AbortSignal, mode: ReloadMode = {}): Promise<string[]> {
     const options = keepRestartOptions(this.#lifecycle.options, requested)
-    const parent = this.#validateReloadOptions(options)
+    const parent = this.#validateReloadOptions(options, requested)
     return this.#deployOptions(parent, options, requested, signal, mode)
   }
 
@@ -191,9 +196,15 @@ export class ReloadController {
     )
     const names = findRestartOptions(options, requested)
     if (names.length === 0) return []
-    const warning = `a reload does not change ${names.join(', ')}: that requires a restart`
+    const warning = `a reload does not change ${names.join(', ')}: that requires ${this.#describeRemedy(options, requested)}`
     this.#lifecycle.reporter.logger.warn({ event: 'reload.restart_required' }, warning)
     return [warning]
+  }
+
+  /** Avoids the word restart, because `preforkd restart` is a reload. */
+  #describeRemedy(options: Options, requested: Options): string {
+    const isUpgradeEnough = canUpgradeApply(options, requested) && this.#canUpgrade()
+    return `${isUpgradeEnough ? 'preforkd ctl upgrade, or ' : ''}a stop and a start`
   }
 
   /** Implements `Preforker.promote`. */
@@ -288,13 +299,13 @@ export class ReloadController {
    * has been read.
    */
   async onReloadFailed(kid: number): Promise<void> {
-    const { startupExits, parent, options } = this.#lifecycle
+    const { startupExits, parent } = this.#lifecycle
     const result = this.#reloadResult
     this.#lifecycle.notifyReloadEnded(false)
     const createError = startupExits.captureReloadFailure(
       kid,
       describeServingRelease(parent),
-      options,
+      this.#reloadOptions ?? this.#lifecycle.options,
     )
     // A shortage of fds or memory says nothing about the code, and must not freeze the pool.
     if (!startupExits.wasNotSpawned) parent?.rejectRelease(parent.state.generations.last, 'start')
@@ -399,7 +410,7 @@ export class ReloadController {
     return parent
   }
 
-  #validateReloadOptions(options: Options): Parent {
+  #validateReloadOptions(options: Options, requested: Options): Parent {
     const parent = this.#requireRunningParent()
     for (const { name, from, to } of findUnreloadableChanges(
       'upgrade',
@@ -407,7 +418,7 @@ export class ReloadController {
       options,
     )) {
       throw new UsageError(
-        `a reload cannot change ${name}, from ${from} to ${to}: that requires a restart or an upgrade`,
+        `a reload cannot change ${name}, from ${from} to ${to}: that requires ${this.#describeRemedy(this.#lifecycle.options, requested)}`,
       )
     }
     assertNotKidWritable(options)
@@ -450,6 +461,7 @@ export class ReloadController {
     const result = new Deferred()
     this.#reloadResult = result
     this.#reloadAbortSignal = signal
+    this.#reloadOptions = release.options
     this.#deadCanary = undefined
     this.#checkSkipReason = 'skipReason' in plan ? plan.skipReason : undefined
     const previousLogLevel = this.#lifecycle.options.logLevel

@@ -58,6 +58,8 @@ export interface ServerService {
   stop(options: { graceful: boolean }): Promise<void>
   upgrade(): Promise<void>
   upgradeWith(environment: UpgradeEnvironment): Promise<void>
+  /** Whether `preforkd ctl upgrade` can reach this server, and would not be refused. */
+  canUpgrade(): boolean
   /** What the last reload or upgrade could not apply. */
   warnings(): readonly string[]
   /** The source of an option, such as a flag or a file; empty if unknown. */

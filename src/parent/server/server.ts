@@ -39,6 +39,7 @@ import type { ServerService, ServerView } from './server-view.js'
 import type { ServerState } from './states.js'
 import { readStatus, type ServerStatus } from './status.js'
 import {
+  describeOmittedOptions,
   warnAboutForeignEvents,
   warnAboutStartArgument,
   warnAboutStopArgument,
@@ -64,7 +65,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     assertNotKidWritable(options)
     this.reporter = new Reporter(this, options, openLog)
     this.#lifecycle = new ServerLifecycle(options, this.reporter, fileTrust)
-    this.reloads = new ReloadController(this.#lifecycle)
+    this.reloads = new ReloadController(this.#lifecycle, () => this.service?.canUpgrade() === true)
     this.closed = this.#lifecycle.closed.promise
     warnAboutForeignEvents(this as EventEmitter)
   }
@@ -147,9 +148,15 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
 
   async reload(options: PreforkerConfig = {}, mode?: ReloadMode): Promise<void> {
     this.reopenLog()
-    return namesServeTarget(options)
-      ? this.reloads.requestReload(parseOptions(options, usableCpus()), mode)
-      : this.reloads.requestReloadWithChanges(parseOptionChanges(options), mode)
+    if (!namesServeTarget(options))
+      return this.reloads.requestReloadWithChanges(parseOptionChanges(options), mode)
+    try {
+      return this.reloads.requestReload(parseOptions(options, usableCpus()), mode)
+    } catch (error) {
+      if (error instanceof UsageError)
+        error.message += describeOmittedOptions(error.message, this.options, options)
+      throw error
+    }
   }
 
   promote(): Promise<void> {

@@ -13,6 +13,7 @@ import { hasClients } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
 import { startFailurePrefix } from '../../protocol/kid-settings.js'
 import type { OutputSummary } from '../kids/kid-output.js'
+import { hasReadyTimeout } from '../loop/settings.js'
 import { describeExit, type ExitedKid } from '../reporting/log-lines.js'
 
 /** A kid that has exited, with its output. The last lines may not have been read yet. */
@@ -207,6 +208,9 @@ function describeReadyTimeout(options: Options, wasAnyUp: boolean): string {
     serves.kind === 'app'
       ? `${serves.path} ${describePendingStartupStep(options)}, or is still busy${hint}`
       : 'its setup may never finish'
+  // Without a timeout of its own, only a queued change can have ended the wait.
+  if (!hasReadyTimeout(options))
+    return `was still starting when another reload, a rollback or an upgrade displaced it; ${reason}`
   return `did not start within readyTimeout (${readyTimeout} ms); ${reason}`
 }
 
@@ -250,7 +254,7 @@ export function describeStartFailure(
   }
   const [, library] = missingLibraryPattern.exec(message) ?? []
   if (library !== undefined) {
-    return `${library}, which this Node.js needs, has been removed: restart the server`
+    return `${library}, which this Node.js needs, has been removed: stop the server and start it again`
   }
   // If the kid got SIGKILL from outside, that is the cause, whatever it printed.
   const wasKilled = exit.signal === 'SIGKILL' && kind !== 'reported'

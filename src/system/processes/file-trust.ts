@@ -59,7 +59,7 @@ export class FileTrust {
       const writablePath = findWritablePath(path, user)
       if (writablePath === undefined) continue
       throw new UsageError(
-        `${label} ${path} was not loaded at startup, and the kids' user ${user.uid} can write to ${writablePath}: remove the file, or check it and restart the server`,
+        `${label} ${path} was not loaded at startup, and the kids' user ${user.uid} can write to ${writablePath}: remove the file, or check it, stop the server and start it again`,
       )
     }
     return true

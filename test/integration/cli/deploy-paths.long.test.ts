@@ -106,7 +106,7 @@ test('npm start: a reload warns about changes to the start script that it cannot
   site.write('r2', { 'package.json': '{"scripts":{"start":"a && b"}}' })
   t.match(await type(t, site, 'reload --force'), {
     exit: 0,
-    stdout: /bin2\.js, as before, but a restart would fail: cannot run npm start/,
+    stdout: /bin2\.js, as before, but a new start would fail: cannot run npm start/,
   })
   await run.stop(t)
 })

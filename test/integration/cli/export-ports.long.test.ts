@@ -56,7 +56,7 @@ test('exported app: a late listen() narrows its port for all kids, and an upgrad
   await run.logged(/^ready: /, 2)
   t.strictSame(await answers(), ['app', 'refused'])
   t.equal(run.lines(/^closed .*where the export/).length, 1)
-  t.strictSame(run.lines(/requires a restart/), [])
+  t.strictSame(run.lines(/requires a stop and a start/), [])
 })
 
 test('exported app: never answers on the port of a further server in a reload or an upgrade', async (t) => {

@@ -15,6 +15,6 @@ test('an option without effect: warns once, at the start or in the reload that s
   await server.stop(t)
   t.match(
     server.lines(/has no effect/).join('\n'),
-    /^the option idleTimeout .* minSpare is 0.* connectionTimeout\nthe option statusFull .*$/,
+    /^the option idleTimeout .* minSpare is 0.* socket\.setTimeout\(\)\nthe option statusFull .*$/,
   )
 })

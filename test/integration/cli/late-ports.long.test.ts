@@ -92,7 +92,7 @@ test('app ports: a running app can move its server to another address on the sam
   const isWildcardClosed = async () => (await fetchBody(`127.0.0.2:${port}`)) === 'refused'
   await waitUntil(isWildcardClosed, 'the wildcard address to be closed')
   await waitUntil(async () => /^\d+$/.test(await fetchBody(port)), 'the new address to be open')
-  t.same(run.lines(/requires a restart/), [])
+  t.same(run.lines(/requires a stop and a start/), [])
   await run.stop(t)
 })
 
@@ -165,27 +165,27 @@ test('app ports: later kids that probe other addresses of their port cause no wa
   })`
   const { run } = await start(t, body, '--kids', '3')
   t.match(await fetchBody(port), /^\d+$/)
-  t.same(run.lines(/requires a restart/), [])
+  t.same(run.lines(/requires a stop and a start/), [])
   await run.stop(t)
 })
 
-test('a reload warns that another address on the same port requires a restart', async (t) => {
+test('a reload warns that another address on the same port needs a stop and a start', async (t) => {
   const port = await freePorts(1)
   // Each kid probes another address first, which must not cause a warning.
   const probe = `await new Promise((resolve) => { const s = open(${port}, '127.0.0.2').on('listening', () => s.close(resolve)) })`
   const controlFlags = ['--control', join(shortTempDirectory(t), 'control')]
   const wildcardSource = `${probe}; open(${port}, '0.0.0.0')`
   const { deploy, run } = await start(t, wildcardSource, '--kids', '2', ...controlFlags)
-  t.same(run.lines(/requires a restart/), [])
+  t.same(run.lines(/requires a stop and a start/), [])
   deploy.write(programSource(`open(${port})`))
   const [first, ...others] = (await runForStdout(t, ['reload', ...controlFlags]))
     .trimEnd()
     .split('\n')
-  const warning = `the program asks for 127.0.0.1:${port}, but the server still listens on 0.0.0.0:${port}: moving the app to another address on the same port requires a restart`
+  const warning = `the program asks for 127.0.0.1:${port}, but the server still listens on 0.0.0.0:${port}: moving the app to another address on the same port requires a stop and a start`
   t.match(first, /^reloaded /)
   t.same(others, [warning], 'the command prints the warning')
   await run.logged(/^reloaded: generation 2/)
-  t.same(run.lines(/requires a restart/), [warning], 'the warning is logged once')
+  t.same(run.lines(/requires a stop and a start/), [warning], 'the warning is logged once')
   await run.stop(t)
 })
 

@@ -117,6 +117,9 @@ test('normalizeArgs: Node.js flags go to the kids, and take the next argument on
       'normalizing is idempotent, which several servers rely on',
     )
   }
+  t.throws(() => normalizeArgs(['--scheduling', '--kids', '2'], cwd), {
+    message: '--scheduling requires a value: batch or normal',
+  })
   t.throws(() => normalizeArgs(['--import'], cwd), { message: '--import requires a value' })
   t.throws(() => normalizeArgs(['-r', '--kids', '2'], cwd), { message: '-r requires a value' })
   t.throws(() => normalizeArgs(['--max-old-space-size', '99', 'c.js'], cwd), {

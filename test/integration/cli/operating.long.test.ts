@@ -53,7 +53,10 @@ test('reload: warns about a changed logFile, and logs still reads the file in us
   await waitUntil(() => logText().includes('ready:'), 'the server to be ready')
   configure({ logFile: 'second.log' })
   for (const generation of [2, 3]) {
-    t.match(await ctl('reload'), /^a reload does not change logFile: that requires a restart$/m)
+    t.match(
+      await ctl('reload'),
+      /^a reload does not change logFile: that requires preforkd ctl upgrade, or a stop and a start$/m,
+    )
     t.match(await ctl('logs'), `reloaded: generation ${generation}`)
   }
   t.notOk(existsSync(at('second.log')))
@@ -77,7 +80,7 @@ test('CLI: serves from the configuration file, and SIGHUP rereads it and logs wh
   })
   server.signal('SIGHUP')
   await server.logged(
-    /^a reload does not change backlog, scheduling, pidFile: that requires a restart$/,
+    /^a reload does not change backlog, scheduling, pidFile: that requires a stop and a start$/,
   )
   await server.logged(/^reloaded: generation 2 is serving$/)
   t.equal(await server.exchange(), 'two')
@@ -88,7 +91,7 @@ test('CLI: serves from the configuration file, and SIGHUP rereads it and logs wh
     ],
     [
       { name: 'shop' },
-      'a reload cannot change name, from "none" to "shop": that requires a restart or an upgrade',
+      'a reload cannot change name, from "none" to "shop": that requires preforkd ctl upgrade, or a stop and a start',
     ],
   ] as const) {
     configure(invalidOptions)

@@ -237,7 +237,7 @@ withServer(
   { ...handlerOptions('says-its-pid'), kids: 1, name: 'shop', mayLog: [/cannot change name/] },
   async (t, { server, log }) => {
     const message =
-      'a reload cannot change name, from "shop" to "none": that requires a restart or an upgrade'
+      'a reload cannot change name, from "shop" to "none": that requires a stop and a start; a reload() that names what to serve replaces all options, so pass name too'
     const namelessOptions = { ...handlerOptions('says-its-pid'), listen: '127.0.0.1:0', kids: 1 }
     await t.rejects(server.reload(namelessOptions), { message })
     await server.stop()

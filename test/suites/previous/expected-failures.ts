@@ -13,7 +13,34 @@ export interface ExpectedFailure {
   readonly dependsOnTiming?: boolean
 }
 
-export const expectedFailures: readonly ExpectedFailure[] = []
+export const expectedFailures: readonly ExpectedFailure[] = [
+  {
+    file: 'test/integration/cli/deploy-paths.long.test.ts',
+    title: /^npm start: a reload warns about changes to the start script/,
+    corrected: 'a reload warned of a restart, although preforkd restart is a reload',
+  },
+  {
+    file: 'test/integration/cli/late-ports.long.test.ts',
+    title: /^a reload warns that another address on the same port/,
+    corrected: 'a reload asked for a restart, although preforkd restart is a reload',
+  },
+  {
+    file: 'test/integration/cli/operating.long.test.ts',
+    title:
+      /^(reload: warns about a changed logFile|CLI: serves from the configuration file, and SIGHUP)/,
+    corrected: 'a reload asked for a restart, although preforkd restart is a reload',
+  },
+  {
+    file: 'test/integration/process/starting-stopping.test.ts',
+    title: /^name option: is added to a custom logger's lines/,
+    corrected: 'a reload asked for a restart where the caller had only omitted an option',
+  },
+  {
+    file: 'test/integration/cli/ineffective-options.long.test.ts',
+    title: /^an option without effect: warns once/,
+    corrected: 'an app was pointed to connectionTimeout, which can kill its kid',
+  },
+]
 
 /** Helpers of the release's tests that no longer fit, each with its successor in this checkout. */
 export const replacedHelpers: Readonly<Record<string, string>> = {}

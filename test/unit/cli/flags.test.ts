@@ -105,6 +105,12 @@ t.test('parseFlags: unknown flags and stray arguments are rejected', async (t) =
     [['--on-ready', 'a'], `unknown option '--on-ready'${nodeHint}`],
     [['-x'], "unknown option '-x'"],
     [['--slots'], '--slots requires a value'],
+    [['--scheduling'], '--scheduling requires a value: batch or normal'],
+    [['--status'], '--status requires a value: ADDRESS or off'],
+    [
+      ['--log-level'],
+      '--log-level requires a value: trace, debug, info, warn, error, fatal or silent',
+    ],
     [['--handler', 'a.js', 'h.js'], `unexpected argument "h.js": ${handlerHint}`],
     [['--handler', 'a.js', '--', '--db'], `unexpected argument "--db": ${handlerHint}`],
     [

@@ -44,3 +44,15 @@ test('describeIneffectiveOptions: an option that asks for nothing gets no warnin
   t.strictSame(findNames({ idleTimeout: 'off', seccomp: 'off', maxConnectionsJitter: '0%' }), [])
   t.strictSame(findNames({ queueOrder: 'fifo', overload: 'abrupt', statusHosts: [] }), [])
 })
+
+test('describeIneffectiveOptions: idleTimeout points to connectionTimeout only without a socket', async (t) => {
+  for (const [options, advice] of [
+    [{ app: 'a.js' }, 'socket.setTimeout()'],
+    [{ handler: 'h.js' }, 'socket.setTimeout()'],
+    [{ handler: 'h.js', blocking: 'on' }, 'connectionTimeout'],
+    [{ program: 'cat' }, 'connectionTimeout'],
+  ] as const) {
+    const [warning] = describeIneffectiveOptions(parseOptions({ ...options, idleTimeout: '1s' }))
+    t.equal(warning?.split(', use ')[1], advice, Object.keys(options).join())
+  }
+})

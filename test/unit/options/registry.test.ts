@@ -7,6 +7,7 @@ import t from 'tap'
 import type { OptionConsumer } from '../../../src/options/option-definition.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import {
+  canUpgradeApply,
   findRestartOptions,
   findUnreloadableChanges,
   getOptionDefinition,
@@ -133,6 +134,25 @@ t.test("option registry: a socket's mode, owner and name need a restart", async 
     const after = parseOptions({ handler: 'h.js', [name]: to })
     t.strictSame(findRestartOptions(before, after), needsRestart ? [name] : [], `${from} to ${to}`)
     t.strictSame(keepRestartOptions(before, after)[name], (needsRestart ? before : after)[name])
+  }
+})
+
+t.test('canUpgradeApply: false for what a new parent inherits or cannot bind', async (t) => {
+  for (const [name, from, to, expected] of [
+    ['name', 'a', 'b', true],
+    ['logFile', 'a', 'b', true],
+    ['listen', '8000', '8001', true],
+    ['listen', ':8000', [':8000', ':8001'], true],
+    ['status', undefined, '9000', true],
+    ['backlog', 1, 2, false],
+    ['scheduling', 'batch', 'normal', false],
+    ['listen', '0.0.0.0:8000', '127.0.0.1:8000', false],
+    ['listen', 'unix:/a?mode=0666', 'unix:/a?mode=0660', false],
+    ['status', '9000', ':9000', false],
+    ['agent', 'unix:/a', 'unix:/a?mode=0600', false],
+  ] as const) {
+    const parse = (value: unknown) => parseOptions({ handler: 'h.js', [name]: value })
+    t.equal(canUpgradeApply(parse(from), parse(to)), expected, `${name}: ${from} to ${to}`)
   }
 })
 

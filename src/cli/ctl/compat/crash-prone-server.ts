@@ -36,7 +36,7 @@ export function wouldCrashOnConnect(pid: number): boolean {
 
 export function crashProneServerError(pid: number): RequestRefusedError {
   return new RequestRefusedError(
-    `the server with pid ${pid} runs preforkd 0.1.0 from deleted files, and a request would crash it: restart it, or send it USR2`,
+    `the server with pid ${pid} runs preforkd 0.1.0 from deleted files, and a request would crash it: stop it and start it again, or send it USR2`,
   )
 }
 

@@ -50,6 +50,13 @@ export async function fetchNodeForUpgrade(
   )
 }
 
+/** Up to 0.10.0, a server of a list refuses an upgrade with advice that keeps its old version. */
+export function rethrowWithoutReloadAdvice(error: unknown): never {
+  if (error instanceof RequestRefusedError)
+    error.message = error.message.replace('use preforkd reload, or stop', 'stop')
+  throw error
+}
+
 /** A key that the servers of one list share, if its supervisor is too old to have a socket. */
 export function findLegacyServerGroup({ report, directory }: FoundServer): string | undefined {
   const supervisor = supervisorPid(report.pid)

@@ -207,7 +207,7 @@ function waitForUpReply(child: ChildProcess, answerSocket: Socket): Promise<void
       // A new parent that exits before it has read the handover cannot report why.
       if (reason === '' && signal === null) {
         reason =
-          ': see standard error for the cause; if that release is too old for an upgrade, restart the server'
+          ': see standard error for the cause; if that release is too old for an upgrade, stop the server and start it again'
       }
       reject(new Error(`the new parent ended ${exitDescription} before it was up${reason}`))
     })

@@ -275,6 +275,11 @@ export class Service {
     return this.upgrade()
   }
 
+  /** See `ServerService.canUpgrade`. @internal */
+  canUpgrade(): boolean {
+    return this.#server.options.control !== undefined && this.#upgrade.refusalReason === undefined
+  }
+
   /** What the last reload or upgrade could not apply. @internal */
   warnings(): readonly string[] {
     return this.#warnings

@@ -70,7 +70,7 @@ export function describeSupervisorConflict({
   readProcess,
 }: LaunchContext): string | undefined {
   if (env[supervisedVariable] !== undefined) {
-    return 'the process that manages several servers would assume that this one has exited; use preforkd reload, or stop the server and start it again'
+    return 'the process that manages several servers would assume that this one has exited; stop the server and start it again'
   }
   // systemd follows the new parent, but only if it is notified.
   if (env.NOTIFY_SOCKET) return undefined
@@ -82,7 +82,7 @@ export function describeSupervisorConflict({
   const consequence = restartingSupervisors.includes(name)
     ? 'start a second server'
     : 'exit with this process'
-  return `${name} would ${consequence}; reload with HUP, or start with --upgrade to allow it anyway`
+  return `${name} would ${consequence}; stop the server and start it again, or start with --upgrade to allow it anyway`
 }
 
 /**

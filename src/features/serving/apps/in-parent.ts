@@ -14,6 +14,7 @@ import { AppListeners, portWaitMsDuringReload } from './parent/app-listeners.js'
 import { trackAppProgress } from './parent/app-progress.js'
 import { ClusterRelay } from './parent/cluster.js'
 import { rememberLongRunningApps } from './parent/long-running.js'
+import { trackMissingPorts } from './parent/missing-ports.js'
 import { SelfListeningReleases } from './parent/self-listening.js'
 import { warnAboutSlowStarts } from './parent/slow-starts.js'
 import { UnitRegistry } from './unit/parent/units.js'
@@ -23,8 +24,8 @@ interface AppFeature extends AppSupport {
   readonly stats: StatusSource
   /** Whether a kid is up whose release has an export, but calls `listen()` itself. */
   readonly listensItself: boolean
-  /** The warnings about addresses that the serving generation could not change, if any. */
-  readonly reloadWarnings: readonly string[] | undefined
+  /** The warnings about addresses that the serving generation has not changed or opened. */
+  readonly reloadWarnings: readonly string[]
 }
 
 /** In a trial run (`--check`), a running server may be using the same addresses. */
@@ -37,6 +38,7 @@ export function createAppFeature(
   const units = new UnitRegistry(server, isTrial)
   const listeners = openAppListeners(server, isTrial)
   const progress = trackAppProgress(server)
+  const missingPorts = trackMissingPorts(server)
   const selfListening = new SelfListeningReleases(server)
   return {
     hooks: [
@@ -46,6 +48,7 @@ export function createAppFeature(
       rememberLongRunningApps(),
       progress,
       selfListening,
+      missingPorts,
       listeners,
     ],
     stats: progress,
@@ -59,7 +62,7 @@ export function createAppFeature(
       return listeners.listenError
     },
     get reloadWarnings() {
-      return listeners.reloadWarnings
+      return [...listeners.reloadWarnings, ...missingPorts.warnings()]
     },
   }
 }
@@ -113,7 +116,7 @@ function openAppListeners(
     },
     get reloadWarnings() {
       const isCurrent = unapplied?.generation === server.parent?.state.generations.current
-      return isCurrent ? unapplied?.warnings : undefined
+      return (isCurrent && unapplied?.warnings) || []
     },
     get listenError() {
       return listeners?.lastError

@@ -35,11 +35,11 @@ export function renderReport([run, ...rest]: readonly [RunLine, ...ResultLine[]]
 }
 
 function renderVerdict({ caption, rows, warning }: Verdict): string {
-  return [
-    paragraph(caption, { class: 'verdict' }),
-    renderSummaryTable(rows),
-    warning === undefined ? '' : paragraph(warning, { class: 'care' }),
-  ].join('')
+  const headline =
+    warning === undefined
+      ? paragraph(caption, { class: 'verdict' })
+      : paragraph(warning, { class: 'care' }) + paragraph(caption)
+  return headline + renderSummaryTable(rows)
 }
 
 function renderMachineInfo({

@@ -1,11 +1,14 @@
 /** Which servers a command line selects, and what a command does with the servers of a list. */
 
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import { type Test, test } from 'tap'
 import { adminSubcommand } from '../../../../src/cli/ctl/flags.js'
+import { packageVersion } from '../../../../src/common/package.js'
 import type { ListMemberReport } from '../../../../src/features/admin/list-report.js'
 import { findProject, type Project } from '../../../../src/features/admin/project.js'
 import type { ServerReport } from '../../../../src/features/admin/report/report.js'
@@ -74,7 +77,9 @@ test('ctl: a usage error is reported without a running server', async (t) => {
     ['ctl status --only a --name b', 'exit 2: --only and --name must not differ'],
     ['ctl status a --name b', 'exit 2: unexpected argument "a"'],
     ['ctl status a --control x', 'exit 2: unexpected argument "a"'],
-    ['ctl kids a', 'exit 2: unexpected argument "a"'],
+    ['ctl kids a', /^exit 2: unexpected argument "a": .*, use preforkd ctl kids --name a$/],
+    ['ctl kids 3', /takes no arguments$/],
+    ['ctl reload a b', /takes no arguments$/],
     ['ctl resize -1', 'exit 3: no server was found: if it'],
     [
       'ctl stop now a',
@@ -364,4 +369,72 @@ test('ctl stop: a server outside the list counts, even if its parent exits durin
   const list = await addList([{ name: 'a', pid: pidA }])
   t.match(await run('ctl stop'), 'exit 2: several servers are running')
   t.strictSame(list.posts, [])
+})
+
+test('ctl: reload, status and list name a server that runs an older preforkd', async (t) => {
+  const { addServer, run } = setUp(t)
+  const server = await addServer('a', pidA, { version: '0.9.5' })
+  const notice = `stderr: preforkd: the server a still runs preforkd 0.9.5, and this command is ${packageVersion()}; a reload does not change that: `
+  const remedy = 'stop the server and start it again\nexit 0'
+  for (const line of ['ctl reload', 'ctl restart', 'ctl status', 'list']) {
+    t.match(await run(line), `${notice}run preforkd ctl upgrade --pid ${pidA}, or ${remedy}`, line)
+    t.notMatch(await run(`${line} --json`), 'stderr', `${line} --json`)
+  }
+  t.notMatch(await run('ctl status --ready'), 'stderr')
+  const options = [{ name: 'upgrade', value: 'off', origin: '' }]
+  // The parent of a list's server has this title.
+  const { title } = process
+  process.title = 'preforkd: 2 servers'
+  const member = spawn('cat')
+  t.teardown(async () => {
+    process.title = title
+    member.stdin.end()
+    await once(member, 'close')
+  })
+  for (const changes of [{ options }, { pid: 1 }, { pid: member.pid }]) {
+    server.replies['/status'] = {
+      ...serverReport({ name: 'a', pid: pidA, version: '0.9.5' }),
+      ...changes,
+    }
+    t.match(await run(`ctl status --control ${server.path}`), `${notice}${remedy}`)
+  }
+  for (const changes of [
+    { version: packageVersion() },
+    { version: '99.0.0' },
+    { version: 'unknown' },
+    { version: '0.9.5', phase: 'leaving' },
+  ] as const) {
+    server.replies['/status'] = serverReport({ name: 'a', pid: pidA, ...changes })
+    t.notMatch(await run('list'), 'stderr', JSON.stringify(changes))
+  }
+})
+
+test("ctl upgrade: drops an older list's advice to reload", async (t) => {
+  const { addServer, run } = setUp(t)
+  const server = await addServer('a', pidA)
+  const remedy = 'stop the server and start it again'
+  server.replies['/upgrade'] = refusal(`no upgrade: why; use preforkd reload, or ${remedy}`)
+  t.equal(await run('ctl upgrade'), `exit 1: no upgrade: why; ${remedy}`)
+})
+
+test("ctl: list and a list's commands skip a server that runs outside the list", async (t) => {
+  const { directory, addServer, addList, run } = setUp(t)
+  const file = join(directory, 'list.json')
+  writeFileSync(file, '[]')
+  await addServer('a', pidA)
+  const outsider = await addServer('b', pidB)
+  await addList([
+    { name: 'a', pid: pidA },
+    { name: 'b', state: 'ended' },
+  ])
+  const lines = ['list', 'list --all', 'list --all --json', 'ctl status all']
+  lines.push(`ctl status --pid ${listPid}`, `ctl reload --pid ${listPid}`)
+  for (const line of lines) t.match(await run(line), 'stopped', `${line}: b is only a namesake`)
+  outsider.replies['/configuration'] = { files: [file] }
+  for (const line of lines) {
+    const output = await run(line)
+    t.match(output, /exit 0$/, line)
+    t.notMatch(output, 'stopped', line)
+  }
+  t.strictSame(outsider.posts, [])
 })

@@ -23,7 +23,7 @@ export function emptyInputs(): { -readonly [Key in keyof AdminInputs]: AdminInpu
     sampleLeaks: async () => [],
     readMemoryLimit: () => undefined,
     appMetrics: async () => '',
-    reloadWarnings: () => undefined,
+    reloadWarnings: () => [],
     runScheduledJobNow: () => {},
     inspections: new Map(),
   }

@@ -137,7 +137,7 @@ test('reload: warns about the options that need a restart, however they were giv
   }
   for (const all of [[complete], [{ backlog: 77 }], [undefined, complete, undefined]]) {
     t.strictSame(await warningsOf(...all), [
-      'warn: a reload does not change backlog: that requires a restart',
+      'warn: a reload does not change backlog: that requires a stop and a start',
     ])
     t.strictSame(await warningsOf(site.options), [])
   }
@@ -253,6 +253,43 @@ test('reload: a failure blames readyTimeout if that was the cause', async (t) =>
   t.equal(await outcomeOf(reloaded), 'pending')
   await site.advance(400)
   t.match(await outcomeOf(reloaded), /^reload failed: kid 2 did not start within readyTimeout/)
+})
+
+test('reload: an app that a queued reload displaces is not blamed on readyTimeout', async (t) => {
+  const site = await startSite(t, { handler: undefined, app: '/a.js' })
+  site.newKid = hangs
+  const messageOf = (reload: Promise<void>) => reload.catch((error: Error) => error.message)
+  const displaced = messageOf(site.server.reload())
+  await site.advance(20_000)
+  t.equal(await outcomeOf(displaced), 'pending')
+  const queued = messageOf(site.server.reload({ readyTimeout: 400 }))
+  await site.advance(5_000)
+  t.match(
+    await displaced,
+    /^reload failed: kid 2 was still starting when another reload, a rollback or an upgrade displaced it; /,
+  )
+  t.match(await queued, 'did not start within readyTimeout (400 ms)')
+})
+
+test('reload: with a handler, an error says which omitted option it has dropped', async (t) => {
+  const { server, options } = await startSite(t, { name: 'shop' })
+  const hint = 'a reload() that names what to serve replaces all options, so pass'
+  const { name, listen, ...rest } = options
+  t.match(await outcomeOf(server.reload({ ...rest, listen })), `; ${hint} name too`)
+  t.match(await outcomeOf(server.reload({ ...rest, name })), `; ${hint} listen too`)
+  for (const config of [{ ...options, name: 'b' }, { ...rest, slots: -1 }, { name: undefined }])
+    t.notMatch(await outcomeOf(server.reload(config)), /pending|resolved|replaces all/)
+})
+
+test('reload: names ctl upgrade only if the server can be upgraded', async (t) => {
+  const { server } = await startSite(t)
+  for (const [canUpgrade, remedy] of [
+    [true, 'preforkd ctl upgrade, or a stop and a start'],
+    [false, 'a stop and a start'],
+  ] as const) {
+    server.service = { canUpgrade: () => canUpgrade } as never
+    t.match(await outcomeOf(server.reload({ name: 'b' })), `"b": that requires ${remedy}`)
+  }
 })
 
 test('reload: the error of a failed one mentions it if no kid is left to serve', async (t) => {

@@ -47,7 +47,7 @@ test('reload error: gives the reason why the kid could not start in one sentence
     reloadErrorFor(
       'node: error while loading shared libraries: libnode.so.115: cannot open shared object file: No such file or directory',
     ),
-    'reload failed: libnode.so.115, which this Node.js needs, has been removed: restart the server; generation 1 keeps serving',
+    'reload failed: libnode.so.115, which this Node.js needs, has been removed: stop the server and start it again; generation 1 keeps serving',
   )
   t.equal(
     reloadErrorFor(),

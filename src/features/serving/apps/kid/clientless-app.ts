@@ -95,10 +95,10 @@ export class ClientlessApp implements AppRun {
   }
 }
 
-/** A parent of an earlier release may not have opened the pipe. */
-function reportToParent(fd: number | undefined, word: 'loaded' | 'running' | 'finished'): void {
+/** `fd` is undefined if the parent has not opened the pipe, as one of an earlier release. */
+export function reportToParent(fd: number | undefined, line: string): void {
   try {
-    if (fd !== undefined) writeSync(fd, `${word}\n`)
+    if (fd !== undefined) writeSync(fd, `${line}\n`)
   } catch {
     // EPIPE: the parent is gone, or is killing this kid.
   }

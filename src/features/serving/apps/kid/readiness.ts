@@ -5,6 +5,7 @@ import { KidError } from '../../../../common/errors.js'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import { writeLogLine } from '../../../../kid/runtime/handler/log.js'
 import { mustListenHint, startFailurePrefix } from '../../../../protocol/kid-settings.js'
+import { reportToParent } from './clientless-app.js'
 import type { ListenerClaims } from './listener-claims.js'
 
 /** How long to wait for a first `listen()` after the app's module has been evaluated. */
@@ -57,6 +58,7 @@ export class AppReadiness {
   /** Called after each `listen()` of an app that is not part of a unit. */
   onListening(isUp: boolean): void {
     this.#listenCount++
+    if (this.#hasTimedOut) this.#reportMissingAddresses()
     // The timer keeps running, because this server may be a probe.
     if (this.#listenerClaims.hasClaimedAll) this.#startupEvents.emit('complete')
     else if (!isUp && !this.#hasFinished) this.#waitForMoreListenCalls()
@@ -197,12 +199,18 @@ export class AppReadiness {
           { event: 'preforkd.listener.dropped' },
           `the new release does not listen on ${missingList} after ${waitText}: the reload continues without it`,
         )
+        this.#reportMissingAddresses()
         claims.stopWaitingForMissing()
       }
       this.#startupEvents.emit('complete')
     }
     clearTimeout(this.#listenTimer)
     this.#listenTimer = setTimeout(stopWaiting, Math.max(claims.nextListenTimeoutMs, portWaitMs))
+  }
+
+  #reportMissingAddresses(): void {
+    const { progressFd } = this.#kid.startupInfo.settings
+    reportToParent(progressFd, this.#listenerClaims.missingAddresses.join(', '))
   }
 
   /**

@@ -1,6 +1,6 @@
 /**
  * Warns when an app requests a different address on a port that is already open, which needs a
- * restart.
+ * stop and a start.
  */
 
 import type { KidNumber, ListenerNumber } from '../../../../core/id-types.js'
@@ -49,7 +49,7 @@ export class AddressChanges {
         if (addresses.includes(openAddress) || this.#loggedWarnings.texts.has(openAddress)) continue
         this.#loggedWarnings.texts.add(openAddress)
         warnings.push(
-          `the program asks for ${addresses.join(' and ')}, but the server still listens on ${openAddress}: moving the app to another address on the same port requires a restart`,
+          `the program asks for ${addresses.join(' and ')}, but the server still listens on ${openAddress}: moving the app to another address on the same port requires a stop and a start`,
         )
       }
     }

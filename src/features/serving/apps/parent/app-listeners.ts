@@ -2,6 +2,7 @@
 
 import type { ListenError } from '../../../../common/errors.js'
 import type { KidNumber, ListenerNumber } from '../../../../core/id-types.js'
+import { servesListener } from '../../../../core/kids/kid-record.js'
 import { isExiting } from '../../../../core/kids/kid-states.js'
 import { minPortWaitMs, portWaitMs } from '../../../../core/listeners/app-listeners.js'
 import { getListener, hasClosedListeners } from '../../../../core/state.js'
@@ -9,6 +10,7 @@ import type { KidView, StateView } from '../../../../core/state-view.js'
 import { isClusterWorker, workersOf } from '../../../../core/units/members.js'
 import {
   formatListenAddress,
+  hasSamePort,
   type ListenAddress,
   parseListenAddress,
   type TcpAddress,
@@ -37,7 +39,7 @@ import {
   parseListenerRequest,
 } from '../listen-requests.js'
 import { AddressChanges } from './address-changes.js'
-import { hasSamePort, isLoopback, isWiderThan, selectExportListeners } from './export-listeners.js'
+import { isLoopback, isWiderThan, selectExportListeners } from './export-listeners.js'
 import { decideListen, type ListenDecision, type ListenerSnapshot } from './listen-rules.js'
 import { openRequestPipes } from './request-pipes.js'
 
@@ -92,7 +94,8 @@ export class AppListeners {
     // A worker inherits the spare sockets from its primary, and the unit waits for the expected
     // ports.
     const free = workerOf === undefined ? this.spareSockets.freeSockets : []
-    const commonListeners = workerOf === undefined ? this.#listenersServedByAllKids() : []
+    const commonListeners =
+      workerOf === undefined ? listenersServedByAllKids(this.#parent.state) : []
     const { state } = this.#parent
     const portWaitsMs = commonListeners.map((number) => portWaitMs(getListener(state, number)))
     return {
@@ -175,19 +178,6 @@ export class AppListeners {
     const reply = this.#requestQueue.then(() => this.#handleRequest(kid, request))
     this.#requestQueue = reply
     return reply
-  }
-
-  /** The listeners that every running kid serves, and that a new kid will probably claim too. */
-  #listenersServedByAllKids(): ListenerNumber[] {
-    const { state } = this.#parent
-    const upKids = [...state.kids.values()].filter(
-      (kid) => kid.stage === 'up' && !isClusterWorker(kid),
-    )
-    if (upKids.length === 0) return []
-    const servesListener = (kid: KidView, number: ListenerNumber) =>
-      [kid, ...workersOf(state, kid)].some(({ servedListeners }) => servedListeners?.has(number))
-    const numbers = this.#liveListeners.map(({ number }) => number)
-    return numbers.filter((number) => upKids.every((kid) => servesListener(kid, number)))
   }
 
   async #handleRequest(kid: KidNumber, request: ListenerRequest): Promise<ListenerReply> {
@@ -436,6 +426,20 @@ export class AppListeners {
     if (listener.file !== undefined) listener.file = addBackupLink(listener.file)
     return this.#parent.addListener(listener)
   }
+}
+
+/** The listeners that every running kid serves, and that a new kid will probably claim too. */
+export function listenersServedByAllKids(state: StateView): ListenerNumber[] {
+  const upKids = [...state.kids.values()].filter(
+    (kid) => kid.stage === 'up' && !isClusterWorker(kid),
+  )
+  if (upKids.length === 0) return []
+  const numbers = state.listeners.filter(({ open }) => open).map(({ number }) => number)
+  return numbers.filter((number) =>
+    upKids.every((kid) =>
+      [kid, ...workersOf(state, kid)].some((each) => servesListener(each, number)),
+    ),
+  )
 }
 
 /**

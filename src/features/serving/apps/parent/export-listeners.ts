@@ -2,6 +2,7 @@
 
 import type { ListenerNumber } from '../../../../core/id-types.js'
 import {
+  hasSamePort,
   isIPv6Only,
   type ListenAddress,
   type SocketAddress,
@@ -34,11 +35,6 @@ export function selectExportListeners(
     unknown.filter((each) => first && (each === first || hasSamePort(each.address, first.address))),
   ]
   return choices.find(({ length }) => length > 0)?.map(({ number }) => number) ?? []
-}
-
-/** False if either address has no port. */
-export function hasSamePort(one: ListenAddress, other: ListenAddress): boolean {
-  return 'port' in one && 'port' in other && one.port === other.port
 }
 
 /** Whether `open` is a wildcard address with clients that `wanted` would not have. */

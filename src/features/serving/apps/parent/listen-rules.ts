@@ -5,13 +5,13 @@ import type { KidView, StateView } from '../../../../core/state-view.js'
 import { isClusterWorker } from '../../../../core/units/members.js'
 import {
   formatListenAddress,
+  hasSamePort,
   type ListenAddress,
   parseListenAddress,
   type TcpAddress,
 } from '../../../../options/listen-address.js'
 import { firstListenerFd } from '../../../../parent/kids/spawn/server-command.js'
 import type { Listener } from '../../../../system/sockets/listeners.js'
-import { hasSamePort } from './export-listeners.js'
 
 export interface ListenerSnapshot extends Readonly<Listener> {
   readonly number: ListenerNumber

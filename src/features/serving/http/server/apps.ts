@@ -1,7 +1,6 @@
 /** Detects the framework of an exported app and returns an HTTP server for it. */
 
 import { createServer, type RequestListener, Server } from 'node:http'
-import { isDeepStrictEqual } from 'node:util'
 import { KidError } from '../../../../common/errors.js'
 import { appHint, exportHint } from '../../../../options/serve-target.js'
 import { isHttp2Server } from './server-kinds.js'
@@ -49,8 +48,12 @@ export function resolveApp(
     if (hasMethod(value, 'fetch'))
       return wrapRequestListener(createFetchListener(value, appDescription, load))
   }
-  // A CommonJS module without exports is imported as an empty object.
-  const hint = isDeepStrictEqual(value, {}) ? `${exportHint}; ${appHint}` : appHint
+  // A CommonJS module without a default export is imported as a plain object.
+  const isPlainObject =
+    typeof value === 'object' &&
+    value !== null &&
+    [Object.prototype, null].includes(Object.getPrototypeOf(value))
+  const hint = isPlainObject ? `${exportHint}; ${appHint}` : appHint
   throw new KidError(
     `${appDescription} is not an app: it is ${describeValue(value)}, but must be ${expectedAppDescription}; ${hint}`,
   )

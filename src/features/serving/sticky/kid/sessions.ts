@@ -102,7 +102,7 @@ export class SessionRegistry {
     const shared = this.#openSharedState()
     if (shared === null) {
       return this.#kid.startupInfo.settings.sticky === undefined
-        ? 'the parent is from an earlier release, so upgrade or restart the server'
+        ? 'the parent is from an earlier release, so run preforkd ctl upgrade, or stop the server and start it again'
         : 'the table of owners could not be created in shared memory'
     }
     try {

@@ -33,7 +33,7 @@ test('describeSupervisorConflict: finds a supervisor, also through wrappers', as
   for (const [name, chain] of Object.entries(restarts)) {
     t.equal(
       conflictFor(chain),
-      `${name} would start a second server; reload with HUP, or start with --upgrade to allow it anyway`,
+      `${name} would start a second server; stop the server and start it again, or start with --upgrade to allow it anyway`,
     )
   }
   t.match(
@@ -105,4 +105,9 @@ test('readProcess: uses ps outside Linux', async (t) => {
   const info = readProcess(13)
   restore()
   t.strictSame(info, { parentPid: 12, argv: ['npm', 'start'] })
+})
+
+test('describeSupervisorConflict: a server of a list is told to stop and start', async (t) => {
+  const conflict = conflictFor([], { PREFORKD_SUPERVISED: 'web' })
+  t.match(conflict, /has exited; stop the server and start it again$/)
 })

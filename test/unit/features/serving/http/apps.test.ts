@@ -31,7 +31,12 @@ t.test('prepareHttp: an export that is not an app is described in the error', as
     [8000, 'a number'],
     [[app], 'an array'],
     [{}, 'an object without keys', `${exportHint}; ${appHint}`],
-    [{ app, port: 1 }, 'an object with app, port'],
+    [{ app, port: 1 }, 'an object with app, port', `${exportHint}; ${appHint}`],
+    [
+      Object.assign(Object.create(null), { app }),
+      'an object with app',
+      `${exportHint}; ${appHint}`,
+    ],
     [new Map(), 'an instance of Map'],
     [createNetServer(), 'an instance of Server'],
   ] as const) {

@@ -128,6 +128,11 @@ t.test('herd report: a busy machine gets a warning and a verdict without times',
   )
   t.ok(formatTables(lines(0.6)).startsWith(busyWarning))
   t.notMatch(formatTables(lines(0.1)), /too busy/)
+  const [run] = sampleRun()
+  const busyPage = renderReport([run, ...lines(0.6)])
+  t.match(busyPage, /too busy to measure.*Verdict: /s, 'the warning comes first')
+  t.notMatch(busyPage, 'class="verdict"')
+  t.match(renderReport([run, ...lines(0.1)]), 'class="verdict"')
 })
 
 t.test('herd report: involuntary context switches do not count as wakeups', async (t) => {

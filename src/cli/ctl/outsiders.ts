@@ -1,0 +1,43 @@
+/** Finds the servers of a list's file that run outside that list, as after `--only`. */
+
+import { isSameFile } from '../../common/directory.js'
+import { PreforkdError } from '../../common/errors.js'
+import type { ListMemberReport } from '../../features/admin/list-report.js'
+import { mayBeStartedFrom } from './compat/server-status.js'
+import {
+  type FoundServer,
+  type FoundSupervisor,
+  haveSameOwner,
+  isActive,
+  supervisorPid,
+} from './discovery.js'
+
+/** The members of a list, without those that it reports as down although they are in `servers`. */
+export async function withoutOutsiders(
+  list: FoundSupervisor,
+  servers: readonly FoundServer[],
+): Promise<ListMemberReport[]> {
+  let members = [...list.report.servers]
+  for (const server of servers.filter((each) => haveSameOwner(each, list) && isActive(each))) {
+    const member = members.find(({ name }) => name === server.report.name)
+    const isDown = member?.state === 'ended' || member?.state === 'failed'
+    if (isDown && (await wasStartedFromFile(server, list.report.file)))
+      members = members.filter((each) => each !== member)
+  }
+  return members
+}
+
+/** Whether `file` is the server's configuration file. */
+export async function wasStartedFromFile(
+  { controlClient, report }: FoundServer,
+  file: string,
+): Promise<boolean> {
+  try {
+    const { files } = await controlClient.get<{ files: string[] }>('/configuration')
+    return files.some((each) => isSameFile(each, file))
+  } catch (error) {
+    if (!(error instanceof PreforkdError)) throw error
+    const isInList = supervisorPid(report.pid) !== undefined
+    return isInList && mayBeStartedFrom(report, file)
+  }
+}
