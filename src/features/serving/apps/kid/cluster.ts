@@ -3,6 +3,7 @@
  * instance per process.
  */
 
+import { AsyncResource } from 'node:async_hooks'
 import cluster from 'node:cluster'
 import { Socket as DatagramSocket } from 'node:dgram'
 import type { EventEmitter } from 'node:events'
@@ -152,7 +153,8 @@ export class EmulatedCluster {
     // `newListener` fires before the listener is added, so flush the buffer in the next tick.
     if (!asPrimary) {
       process.nextTick(() => {
-        for (const message of this.#bufferedMessages.splice(0)) this.#emitMessage(message)
+        for (const message of this.#bufferedMessages.splice(0))
+          new AsyncResource('preforkd').runInAsyncScope(this.#emitMessage, this, message)
       })
     }
   }

@@ -3,6 +3,7 @@
  * of the server.
  */
 
+import { AsyncResource } from 'node:async_hooks'
 import { performance } from 'node:perf_hooks'
 import { PassThrough, type Readable, type Writable } from 'node:stream'
 import { finished } from 'node:stream/promises'
@@ -231,7 +232,10 @@ export class Channel {
         this.#receivedTotals.messages++
         this.#receivedTotals.bytes += frame.sizeBytes
         budgetBytes -= frame.sizeBytes + messageOverheadBytes
-        if (this.#dispatchFrame(frame) && (budgetBytes > 0 || mayContinueDelivery())) continue
+        // A listener's `enterWith` must not reach the next message, but the channel's context must.
+        const context = new AsyncResource('preforkd')
+        const isDelivered = context.runInAsyncScope(this.#dispatchFrame, this, frame)
+        if (isDelivered && (budgetBytes > 0 || mayContinueDelivery())) continue
         await this.#yieldTurn()
         budgetBytes = deliveryBudgetBytes
       }

@@ -1,5 +1,6 @@
 /** What a program sees of the emulated node:cluster. */
 
+import { AsyncLocalStorage } from 'node:async_hooks'
 import cluster, { type Worker } from 'node:cluster'
 import { createSocket, Socket as DatagramSocket } from 'node:dgram'
 import { type EventEmitter, once } from 'node:events'
@@ -218,4 +219,18 @@ test("shareFixedUdpPorts: sets reuseAddr per bind, and keeps the app's choice", 
     )
     socket.close()
   }
+})
+
+test("emulated cluster: a message that has waited for a listener does not get the previous one's user", async (t) => {
+  const { receive } = joinCluster(t, false)
+  const users = new AsyncLocalStorage<unknown>()
+  t.teardown(() => users.disable())
+  const seen: unknown[] = []
+  for (const user of ['alice', 'bob']) receive(`${types.toKidTypePrefix}1`, user)
+  process.on('message', (user) => {
+    seen.push(users.getStore())
+    users.enterWith(user)
+  })
+  await nextTurn()
+  t.strictSame(seen, [undefined, undefined])
 })

@@ -1,5 +1,6 @@
 /** Channels within one process: messages, questions, limits and closing. */
 
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { spawn } from 'node:child_process'
 import { type Duplex, PassThrough } from 'node:stream'
 import { test } from 'tap'
@@ -274,4 +275,25 @@ test('Channel: destroy() discards buffered messages, unlike close()', async (t) 
   bareChannel.channel.destroy()
   await bareChannel.channel.closed
   t.equal(bareChannel.in.read(), null)
+})
+
+test("Channel: each message and question has the channel's async context, not the previous one's", async (t) => {
+  const users = new AsyncLocalStorage<string>()
+  t.teardown(() => users.disable())
+  const seen: unknown[] = []
+  const logIn = () => {
+    seen.push(users.getStore())
+    users.enterWith('alice')
+    return null
+  }
+  await users.run('channel', async () => {
+    const { channel, out } = rawChannel()
+    channel.on('a', logIn)
+    channel.answer('a', logIn)
+    const kinds = ['message', 'question', 'question', 'message', 'message'] as const
+    const frames = kinds.flatMap((kind) => encodeFrame(kind, 'a', Number(kind === 'question'), 0))
+    out.end(Buffer.concat(frames))
+    await channel.closed
+  })
+  t.strictSame(seen, Array(5).fill('channel'))
 })
