@@ -8,9 +8,10 @@ import { connect as connectTls } from 'node:tls'
 import { type Test, test } from 'tap'
 import { Connection } from '../../support/clients/http.js'
 import { request as scgiRequest } from '../../support/clients/scgi-requests.js'
-import { Client, portOf } from '../../support/clients/tcp.js'
+import { Client, portOf, type Target } from '../../support/clients/tcp.js'
 import { freePort, shortTempDirectory } from '../../support/harness/addresses.js'
 import { makeCertificate } from '../../support/harness/certificates.js'
+import { http1Ways, startInWay } from '../../support/harness/http1-ways.js'
 import { CliRun, fixture, startServer } from '../../support/harness/run.js'
 import { withServer } from '../../support/harness/test-server.js'
 
@@ -235,6 +236,97 @@ for (const [name, server, client, headers] of [
   })
 }
 
+const uploads = fixture('contexts/uploads.cjs')
+/** As under node: from Node.js 24 on, `enterWith` does not outlast its callback. */
+const ranAs = (user: string) =>
+  Number.parseInt(process.versions.node, 10) < 24 ? `${user} ${user}` : 'undefined undefined'
+
+/** A connection to fixtures/contexts/uploads.cjs, whose uploads pause before their last byte. */
+function connectUploader(run: CliRun, target: Target) {
+  const client = new Client(target)
+  let received = ''
+  let count = 0
+  client.socket.on('data', (chunk) => (received += chunk))
+  const format = (user: string, headers = '') =>
+    `POST /${user} HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n${headers}\r\na`
+  return {
+    client,
+    /** `pipelinedUser` sends a whole upload first. */
+    async begin(user: string, headers = '', pipelinedUser = '') {
+      client.send((pipelinedUser && `${format(pipelinedUser)}z`) + format(user, headers))
+      count += pipelinedUser ? 2 : 1
+      await run.waitForOutput(`arrived ${user};`)
+    },
+    async finish(user: string) {
+      await run.waitForOutput(`began ${user};`)
+      client.send('z')
+      await client.waitFor(new RegExp(`(>\\d+\\.[^]*){${count}}`))
+      const [, users, pid] = [...received.matchAll(/<(.*?)>(\d+)\./g)].at(-1) ?? []
+      return { users, pid: Number(pid) }
+    },
+  }
+}
+
+for (const way of http1Ways) {
+  test(`async context: an upload that has waited for a slot keeps its user, in ${way}`, async (t) => {
+    const { run, endpoint } = await startInWay(t, way, uploads, ['--slots', '1'])
+    const rows = [
+      ['bob', '', ranAs('bob')],
+      ['carol', 'dave', ranAs('carol')],
+      ['outer-domain', '', 'outer domain'],
+      ['own-domain', '', 'own domain'],
+    ] as const
+    for (const [user, pipelinedUser, expected] of rows) {
+      const [proxy, holder] = [connectUploader(run, endpoint), connectUploader(run, endpoint)]
+      await proxy.begin(`before-${user}-0`)
+      t.equal((await proxy.finish(`before-${user}-0`)).users, ranAs(`before-${user}-0`))
+      await holder.begin(`before-${user}-1`)
+      await proxy.begin(user, '', pipelinedUser)
+      t.notMatch(run.stdout + run.stderr, `began ${user};`, 'it waits')
+      await holder.finish(`before-${user}-1`)
+      t.equal((await proxy.finish(user)).users, expected)
+      await Promise.all([proxy.client.drop(), holder.client.drop()])
+    }
+    await run.stop(t)
+  })
+}
+
+test('async context: an HTTP/2 upload that has waited for a slot gets no other user', async (t) => {
+  const run = await startServer(t, ['--slots', '1', uploads], { env: { SERVER: 'http2' } })
+  const session = connectHttp2(`http://${host}:${portOf(run.address())}`)
+  const streams = ['alice', 'bob'].map((user) => {
+    return { user, stream: session.request({ ':method': 'POST', ':path': `/${user}` }) }
+  })
+  await run.waitForOutput('arrived bob')
+  for (const { user, stream } of streams) {
+    await run.waitForOutput(`began ${user}`)
+    t.match(await text(stream.end('z')), new RegExp(`^<(${user}|undefined) (${user}|undefined)>`))
+  }
+  await new Promise<void>((resolve) => session.close(resolve))
+  await run.stop(t)
+})
+
+test('async context: an upload keeps its user if its relay fails', async (t) => {
+  const args = ['--kids', '2', '--pick', 'fair', uploads]
+  const run = await startServer(t, args, { env: { SERVER: 'http' } })
+  const uploadAs = async (user: string) => {
+    const proxy = connectUploader(run, run.address())
+    await proxy.begin(user)
+    return { proxy, ...(await proxy.finish(user)) }
+  }
+  const owner = await uploadAs('new')
+  let other = owner
+  for (let tries = 0; tries < 20 && other.pid === owner.pid; tries++)
+    other = await uploadAs(`alice-${tries}`)
+  process.kill(owner.pid, 'SIGSTOP')
+  await other.proxy.begin('bob', 'Mcp-Session-Id: session\r\n')
+  t.notMatch(run.stdout + run.stderr, 'began bob', 'it is relayed')
+  process.kill(owner.pid, 'SIGKILL')
+  t.strictSame(await other.proxy.finish('bob'), { users: ranAs('bob'), pid: other.pid })
+  run.signal('SIGQUIT')
+  await run.end(t)
+})
+
 test('async context: messages, replies and a drain do not run as the user who caused them', async (t) => {
   const run = await startServer(t, ['--messages', ...handler('shared-events')], {
     env: { MORE_STORES },
@@ -272,17 +364,20 @@ withServer(
   "async context: data that has waited for a slot arrives in its own socket's context",
   { app: fixture('contexts/chat.cjs'), kids: 1, slots: 1, mayLog: [/overload|slot/] },
   async (t, served) => {
-    const alice = served.client({ send: 'alice' })
+    const alice = served.client({ send: 'as alice' })
     await alice.answered
     alice.send('at once')
     await alice.waitFor(/(<\w+>){2}/)
     // Bob gets the only slot when Alice's connection has been parked.
     await served.client({ send: 'bob' }).answered
-    alice.send('after a wait')
+    alice.send('as carol')
     await alice.waitFor(/(<\w+>){3}/)
-    // From Node.js 24 on, `enterWith` does not outlast its callback, so both are undefined.
-    const [, atOnce, afterWait] = (await alice.end()).text.match(/\w+/g) ?? []
+    alice.send('later')
+    await alice.waitFor(/(<\w+>){4}/)
+    // From Node.js 24 on, `enterWith` does not outlast its callback, so all are undefined.
+    const [, atOnce, afterWait, later] = (await alice.end()).text.match(/\w+/g) ?? []
     t.equal(afterWait, atOnce)
+    t.equal(later, atOnce?.replace('alice', 'carol'), 'a login that has waited stays in force')
   },
 )
 

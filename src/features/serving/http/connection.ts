@@ -198,7 +198,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
       const observed = observeRequest(response, performance.now(), this.kid)
       response.once('close', () => observed?.end(this.#fallbackStatus))
       this.#responses.addOpenResponse(response)
-      this.queue.addRequest(request, response, emit)
+      this.queue.addReturnedRequest(request, response, emit)
     })
   }
 

@@ -5,6 +5,7 @@ import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import type { WorkV2 } from '../../../kid/runtime/compat/slot-v2.js'
 import type { Slot, Work } from '../../../kid/runtime/contract.js'
+import { bindPush } from '../sockets/push-context.js'
 import { isSafeMethod } from './request-headers.js'
 import { RequestWait } from './request-wait.js'
 import type { EmitRequest } from './requests.js'
@@ -61,7 +62,7 @@ export class DispatchQueue implements WorkV2 {
   addRequest(request: IncomingMessage, response: Response, emit: EmitRequest): void {
     const isSafe = isSafeMethod(request.method)
     if (this.state !== 'over' || this.#pendingDispatches.length > 0) {
-      this.runWithSlot(this.#dispatchCallback(request, response, emit), isSafe)
+      this.runWithSlot(this.#dispatchCallback(request, response, emit), isSafe, request)
       return
     }
     this.isSafe = isSafe
@@ -72,7 +73,13 @@ export class DispatchQueue implements WorkV2 {
     if (this.#request === undefined) return
     this.#request = this.#response = this.#emit = undefined
     this.#pendingDispatches.push(this.#dispatchCallback(request, response, emit))
-    this.#onQueued()
+    this.#onQueued(request)
+  }
+
+  /** The same for a request that a relay has given back, and so is outside its parser's context. */
+  addReturnedRequest(request: IncomingMessage, response: Response, emit: EmitRequest): void {
+    const dispatch = bindDispatch(this.#dispatchCallback(request, response, emit), request)
+    this.runWithSlot(dispatch, isSafeMethod(request.method))
   }
 
   #dispatchCallback(request: IncomingMessage, response: Response, emit: EmitRequest): () => void {
@@ -80,22 +87,22 @@ export class DispatchQueue implements WorkV2 {
   }
 
   /** Runs a callback now, or when a slot is free. `isSafe`: whether its method is safe. */
-  runWithSlot(dispatch: () => void, isSafe: boolean): void {
+  runWithSlot(dispatch: () => void, isSafe: boolean, request?: IncomingMessage): void {
     this.isSafe = isSafe && (this.isSafe || this.state === 'over')
     this.#pendingDispatches.push(dispatch)
     if (this.state === 'runs') this.begin()
     else if (this.state === 'over') this.#slot.acquire(this)
-    this.#onQueued()
+    this.#onQueued(request)
   }
 
   /** Does nothing if the latest callback has run already. */
-  #onQueued(): void {
+  #onQueued(request: IncomingMessage | undefined): void {
     if (this.state !== 'waits') return
     const queue = this.#pendingDispatches
     this.#responses.areQueued = true
     // The callback will run when another request ends, and must not inherit that request's
     // AsyncLocalStorage context.
-    queue.push(AsyncResource.bind(queue.pop() as () => void))
+    queue.push(bindDispatch(queue.pop() as () => void, request))
     if (queue.length === 1) this.#startWaiting()
   }
 
@@ -147,5 +154,14 @@ export class DispatchQueue implements WorkV2 {
   #stopWaiting(): void {
     this.#responses.areQueued = false
     this.requestWait?.end()
+  }
+}
+
+/** Gives `dispatch` a copy of the current async context, in which the rest of the body arrives. */
+function bindDispatch(dispatch: () => void, request: IncomingMessage | undefined): () => void {
+  const context = new AsyncResource('preforkd')
+  return () => {
+    if (request?.complete === false) bindPush(request, context)
+    context.runInAsyncScope(dispatch)
   }
 }

@@ -2,16 +2,17 @@
  * A connection of an app that calls `listen()` itself. It releases its slot while it is idle.
  */
 
+import { AsyncResource } from 'node:async_hooks'
 import { leakTimeoutMs } from '../../../../kid/runtime/abandoned-work.js'
 import { canPark } from '../../../../kid/runtime/close-reason.js'
 import { type Slot, slotOf, Work } from '../../../../kid/runtime/contract.js'
-import { bindToOwnContext } from '../../../../kid/runtime/handler/fresh-context.js'
 import {
   hasNoRecentTraffic,
   isIdleConnection,
 } from '../../../../kid/runtime/loop/idle-connections.js'
 import type { PeerState } from '../../../../system/descriptors.js'
 import { readTcpIdleTimes } from '../../../../system/tcp-info.js'
+import { bindPush } from '../../sockets/push-context.js'
 import { SocketConnection } from '../../sockets/socket-connection.js'
 
 /** How long data on a parked connection waits for a slot. Checked at each tick. */
@@ -32,7 +33,9 @@ export class AppConnection extends SocketConnection {
    */
   #work: Work | undefined
   /** The data that waits for a slot. */
-  #held: { deliver: () => boolean; readonly since: number } | undefined
+  #held: { readonly bytes: unknown; readonly since: number } | undefined
+  /** Whether data has ever waited. All input then arrives in the context of that data. */
+  #isPushBound = false
   /** Since when the client's side has been closed while the app does not read. */
   #unreadSince: number | undefined
   #isPeerGone = false
@@ -126,11 +129,14 @@ export class AppConnection extends SocketConnection {
       return true
     }
     this.socket.isSilent = false
-    this.#held = { deliver: () => this.socket.push(bytes), since: performance.now() }
+    this.#held = { bytes, since: performance.now() }
     const work: Work = new Work(begin, refuseWithoutSlot)
     this.#work = work
     this.#slot?.acquire(work)
-    if (this.#held !== undefined) this.#held.deliver = bindToOwnContext(this.#held.deliver)
+    if (this.#held !== undefined && !this.#isPushBound) {
+      this.#isPushBound = true
+      bindPush(this.socket, new AsyncResource('preforkd'))
+    }
     return wantsMore
   }
 
@@ -138,6 +144,6 @@ export class AppConnection extends SocketConnection {
   #deliverHeldData(): boolean {
     const held = this.#held
     this.#held = undefined
-    return held?.deliver() === true
+    return held !== undefined && this.socket.push(held.bytes)
   }
 }
