@@ -1,8 +1,11 @@
 /** Which keep-alive timeout a reverse proxy gets, and the warning if the app's own is too short. */
 
 import { once } from 'node:events'
+import { test } from 'tap'
 import { Connection } from '../../support/clients/http.js'
-import { connectTo, resolveEndpoint, type Target } from '../../support/clients/tcp.js'
+import { rawGet } from '../../support/clients/raw-http.js'
+import { Client, connectTo, resolveEndpoint, type Target } from '../../support/clients/tcp.js'
+import { http1Ways, startInWay } from '../../support/harness/http1-ways.js'
 import { letTimePass, withTimeout } from '../../support/harness/processes.js'
 import { httpApp } from '../../support/harness/server-helpers.js'
 import { fixture, type ServerOptions, withServer } from '../../support/harness/test-server.js'
@@ -88,3 +91,49 @@ withServer(
     t.strictSame(await timeoutsAround(served, ['/', '/?later']), [true, true, true, true])
   },
 )
+
+const limitsUploads = fixture('listening/limits-uploads.cjs')
+
+test('proxy keep-alive: a refused upload is closed as under node, and other connections stay', async (t) => {
+  const checkWay = async (way: (typeof http1Ways)[number]) => {
+    const { run, endpoint } = await startInWay(t, way, limitsUploads)
+    const upload = async (path: string) => {
+      const send = `POST /${path} HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\n\r\nab`
+      const client = new Client(endpoint, { send })
+      await client.answered
+      return client
+    }
+    const [accepted, completed] = [await upload('202'), await upload('401')]
+    completed.send('cd')
+    await letTimePass(500)
+    const refused = await upload('413?stop')
+    t.match(await refused.outcome, { result: 'ok', text: / 413 / }, `${way} closes it`)
+    accepted.send('cd')
+    for (const client of [accepted, completed]) {
+      client.send(rawGet())
+      await t.resolves(client.waitFor(/<4>/), `${way} keeps ${await client.answered}`.slice(0, 40))
+      await client.drop()
+    }
+    await run.stop(t)
+  }
+  await Promise.all(http1Ways.map(checkWay))
+})
+
+test('proxy keep-alive: idle connections give way at maxConnections, which stays a limit', async (t) => {
+  const checkWay = async (way: (typeof http1Ways)[number]) => {
+    const { run, endpoint } = await startInWay(t, way, limitsUploads)
+    const connectMany = async (length: number) => {
+      const clients = Array.from({ length }, () => new Client(endpoint, { send: rawGet() }))
+      await Promise.allSettled(clients.map(({ answered }) => answered))
+      return clients.filter(({ socket }) => socket.bytesRead > 0)
+    }
+    const idle = await connectMany(4)
+    await letTimePass(3_200)
+    const newcomers = await connectMany(9)
+    t.strictSame([idle.length, newcomers.length], [4, 4], `${way} serves four at a time`)
+    for (const { outcome } of idle) t.equal((await outcome).result, 'ok')
+    await Promise.all(newcomers.map((client) => client.drop()))
+    await run.stop(t)
+  }
+  await Promise.all(http1Ways.map(checkWay))
+})

@@ -12,6 +12,7 @@ import type { Slot } from '../../../kid/runtime/contract.js'
 import { afterNextPollPhase } from '../../../kid/runtime/handler/after-poll.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { clientClosedStatus } from '../../../kid/runtime/requests.js'
+import { isReadable } from '../../../system/descriptors.js'
 import type { ConnectionSocket } from '../sockets/connection-socket.js'
 import { onResponseClose } from './abandoned.js'
 import { currentConnectionContext } from './async-context.js'
@@ -60,7 +61,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
     Partial<
       Pick<
         ConnectionSocket,
-        'expectsNothing' | 'clientHasEnded' | 'wasDropped' | 'framing' | 'owner'
+        'expectsNothing' | 'clientHasEnded' | 'wasDropped' | 'framing' | 'owner' | 'descriptor'
       >
     >
   readonly kid: Kid
@@ -348,6 +349,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
     if (this.queue.state === 'waits') clientProgress.excludeSlotWait(tickMs)
     // The rest of the request body may have arrived after the response.
     this.#releaseSlotIfFlushed(now)
+    this.#keepAlive.updateNodeTimer()
     const { latestResponse } = this.#responses
     if (!clientProgress.hasTimedOut(now, tickMs, latestResponse?.req)) return
     if (clientProgress.phase === 'idle') {
@@ -379,6 +381,15 @@ export class HttpConnection implements QueueOwner, RequestSource {
    */
   endIfIdle(): void {
     if (this.idleSince !== undefined || this.isSilentAt(performance.now())) this.#endIfStillIdle()
+  }
+
+  /** Destroys an idle connection of a proxy, unless a request has arrived, also in the kernel. */
+  evict(): boolean {
+    const { socket, clientProgress } = this
+    if (!clientProgress.hasProxyKeepAlive || !clientProgress.isStillIdle) return false
+    if (socket.destroyed || isReadable(socket.descriptor ?? -1)) return false
+    socket.destroy()
+    return true
   }
 
   /** Destroys the connection, because the kid has too many or the client has stopped reading. */

@@ -45,6 +45,10 @@ type TlsSocketWithParent = TLSSocket & { readonly _parent?: ConnectionSocket }
  * connection for idle any sooner.
  */
 const minIdleMs = 1_000
+/** Under plain `node`, clients such as undici close this long before `keepAliveTimeout`. */
+const clientMarginMs = 2_000
+/** A search visits every connection, and a full server may have thousands of newcomers a second. */
+const searchBackoffMs = 100
 
 export class HttpConnections implements SharedServerState {
   readonly limits: HttpLimits
@@ -55,6 +59,11 @@ export class HttpConnections implements SharedServerState {
   readonly proxies = new ProxyConnections()
   readonly #server: Server
   readonly #openConnections = new ArraySet<Connection>()
+  /** Closed by `makeRoom`. The server counts them until their `close` event. */
+  #evicted: Set<Connection> | undefined
+  /** What its last search has left, the longest idle last. Forgotten at each tick. */
+  #evictable: Connection[] | undefined
+  #nextSearchAt = 0
   /** That of the latest connection. */
   #parking: Parking | undefined
   #tickTimer: NodeJS.Timeout | undefined
@@ -87,6 +96,35 @@ export class HttpConnections implements SharedServerState {
       this.#server.emit(connectionEventName(this.#server, socket), socket)
       connection.onAttached()
     })
+  }
+
+  /**
+   * Makes room at `maxConnections`, by closing `excess` connections that only the long keep-alive
+   * for proxies has kept open. Returns false if there are too few.
+   */
+  makeRoom(excess: number): boolean {
+    const now = performance.now()
+    const latestIdleSince = now - (this.limits.keepAliveTimeout - clientMarginMs)
+    const isOld = ({ idleSince = Infinity }: Connection) => idleSince <= latestIdleSince
+    if (this.#evict(excess, isOld)) return true
+    if (now < this.#nextSearchAt) return false
+    this.#evictable = [...this.#openConnections]
+      .filter(isOld)
+      .sort((a, b) => (b.idleSince ?? 0) - (a.idleSince ?? 0))
+    if (this.#evict(excess, isOld)) return true
+    this.#nextSearchAt = now + searchBackoffMs
+    return false
+  }
+
+  #evict(excess: number, isOld: (connection: Connection) => boolean): boolean {
+    this.#evicted ??= new Set()
+    while (this.#evicted.size < excess) {
+      const connection = this.#evictable?.pop()
+      if (connection === undefined) return false
+      if (connection instanceof HttpConnection && isOld(connection) && connection.evict())
+        this.#evicted.add(connection)
+    }
+    return true
   }
 
   isKeepAliveDelay(delayMs: number): boolean {
@@ -140,6 +178,7 @@ export class HttpConnections implements SharedServerState {
   }
 
   removeConnection(connection: Connection): void {
+    this.#evicted?.delete(connection)
     if (this.#openConnections.delete(connection) && this.#openConnections.size === 0) this.onEmpty()
   }
 
@@ -216,7 +255,7 @@ export class HttpConnections implements SharedServerState {
   }
 
   #onTick(tickMs: number, dueAt: number): void {
-    this.#tickTimer = undefined
+    this.#tickTimer = this.#evictable = undefined
     const now = performance.now()
     const blockedMs = now - dueAt
     for (const connection of this.#openConnections) {

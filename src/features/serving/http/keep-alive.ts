@@ -13,6 +13,7 @@ import type { ConnectionSocket } from '../sockets/connection-socket.js'
 import type { ClientProgress } from './limits/client-progress.js'
 import type { HttpLimits } from './limits/limits.js'
 import { isForwarded, proxyKeepAliveMs } from './limits/proxy-keep-alive.js'
+import { defaultKeepAliveBufferMs } from './limits/server-limits.js'
 import type { ProxyConnections } from './proxy-connections.js'
 import { isRequestComplete, measureRequestLength } from './request-headers.js'
 import type { ConnectionResponses, Response } from './responses.js'
@@ -185,9 +186,30 @@ export class KeepAlive {
       this.#server.warnIfKeepAliveIsShort(kid)
   }
 
-  /** Leaves the keep-alive timeout to `ClientProgress` alone. */
+  /** Leaves the keep-alive timeout to `ClientProgress` alone, except after a refused upload. */
   disableNodeTimer(): void {
     this.#socket.ignoresTimeout ??= this.#isKeepAliveTimer.bind(this)
+  }
+
+  /**
+   * Turns Node's timer off once the rest of a refused upload has arrived, and while the client
+   * still receives an offloaded refusal. Call it at each tick.
+   */
+  updateNodeTimer(): void {
+    const socket = this.#socket
+    if (socket.timeout) {
+      if (socket.ignoresTimeout?.(socket.timeout)) socket.setTimeout(0)
+    } else if (this.#progress.isOffloaded && this.#hasRefusedUpload) {
+      const delayMs = this.#server.limits.keepAliveTimeout + defaultKeepAliveBufferMs
+      if (this.#server.isKeepAliveDelay(delayMs)) socket.setTimeout(delayMs)
+    }
+  }
+
+  /** Such a connection may never become idle, so only Node's timer would close it soon. */
+  get #hasRefusedUpload(): boolean {
+    const { latestResponse: response } = this.#responses
+    if (response === undefined || response.statusCode < 400) return false
+    return response.writableFinished && !response.req.complete && !this.#progress.isDelivering
   }
 
   /**
@@ -198,7 +220,8 @@ export class KeepAlive {
     return (
       this.#server.isKeepAliveDelay(timeoutMs) &&
       this.#progress.phase !== 'upgraded' &&
-      this.#responses.latestResponse?.writableFinished !== false
+      this.#responses.latestResponse?.writableFinished !== false &&
+      !this.#hasRefusedUpload
     )
   }
 

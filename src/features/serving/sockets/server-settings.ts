@@ -56,14 +56,28 @@ function isOnBlockList({ blockList }: Server & { blockList?: BlockList }, socket
   return blockList.check(remoteAddress, remoteAddress.includes(':') ? 'ipv6' : 'ipv4')
 }
 
+/** The connections of an HTTP server, of which idle ones may give way to a newcomer. */
+export interface Evictable {
+  makeRoom(excess: number): boolean
+}
+
 /**
  * Prepares a socket for its server, or drops it because of `maxConnections` or `blockList`. Returns
  * whether the server gets it.
  */
-export function admitConnection(server: Server, connections: number, socket: Socket): boolean {
+export function admitConnection(
+  server: Server,
+  connections: number,
+  socket: Socket,
+  evictable?: Evictable,
+): boolean {
   const { maxConnections: max } = server as { maxConnections?: number }
   const limit = max || (max === 0 && zeroMaxConnectionsDropsAll) ? max : Number.POSITIVE_INFINITY
-  if (connections < limit || connections - lingeringSockets.countPostponedCloses(server) < limit) {
+  const excess =
+    connections < limit
+      ? 0
+      : connections - lingeringSockets.countPostponedCloses(server) - limit + 1
+  if (excess <= 0 || (!isOnBlockList(server, socket) && evictable?.makeRoom(excess))) {
     if (isOnBlockList(server, socket)) {
       socket.destroy()
       return false

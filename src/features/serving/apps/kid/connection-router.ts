@@ -120,8 +120,8 @@ export class ConnectionRouter {
   }
 
   #emitConnection(socket: ConnectionSocket, kid: Kid, server: Server): void {
-    if (!this.#serverInterceptor.admitConnection(server, socket)) return
     const attached = this.#attachedServers.get(server)
+    if (!this.#serverInterceptor.admitConnection(server, socket, attached)) return
     if (attached !== undefined) attached.serveConnection(socket, kid)
     else {
       const slot = slotOf(kid)

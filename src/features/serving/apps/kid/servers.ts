@@ -13,7 +13,7 @@ import { replaceListeners, type StoredListener } from '../../../../kid/runtime/h
 import { isTlsServer } from '../../http/server/server-kinds.js'
 import type { ConnectionSocket } from '../../sockets/connection-socket.js'
 import { lingeringSockets } from '../../sockets/lingering-close.js'
-import { admitConnection } from '../../sockets/server-settings.js'
+import { admitConnection, type Evictable } from '../../sockets/server-settings.js'
 import type { AppConnection } from './app-connection.js'
 import { runAsPrimary } from './cluster-worker.js'
 import { publishListenDiagnostics } from './diagnostics-channels.js'
@@ -198,9 +198,9 @@ export class ServerInterceptor {
    * Prepares a socket for a server and returns true, or drops it if the server is at
    * `maxConnections`.
    */
-  admitConnection(server: Server, socket: ConnectionSocket): boolean {
+  admitConnection(server: Server, socket: ConnectionSocket, evictable?: Evictable): boolean {
     const counter = this.#connectionCounters.get(server) ?? this.#addConnectionCounter(server)
-    if (!admitConnection(server, counter.count, socket)) return false
+    if (!admitConnection(server, counter.count, socket, evictable)) return false
     counter.count++
     const connection = socket.owner as AppConnection
     connection.onClosed = counter.onClosed

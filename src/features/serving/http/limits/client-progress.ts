@@ -46,7 +46,7 @@ export class ClientProgress {
   /** Whether the send buffer was enlarged. The timeouts then treat its content as unsent. */
   isOffloaded = false
   /** Whether such a buffer may still hold output. */
-  #isDelivering = false
+  isDelivering = false
   readonly #limits: HttpLimits
   /**
    * When the phase, or the latest pipelined request, started. Moved forward as body bytes arrive.
@@ -78,7 +78,7 @@ export class ClientProgress {
   /** When the last response ended; undefined before the first one and during a request. */
   get idleSince(): number | undefined {
     if (this.phase !== 'idle' || this.#bytesReadAtRequestEnd === 0) return undefined
-    return this.#isDelivering ? performance.now() : this.#phaseStartedAt
+    return this.isDelivering ? performance.now() : this.#phaseStartedAt
   }
 
   /** Whether the connection is idle and no bytes have arrived since. */
@@ -113,14 +113,14 @@ export class ClientProgress {
     this.phase = phase
     this.#phaseStartedAt = now
     this.#bytesReadAtRequestEnd = this.socket.bytesRead
-    this.#isDelivering = this.isOffloaded
+    this.isDelivering = this.isOffloaded
   }
 
   /** Postpones the keep-alive timeout until offloaded output has arrived. Call it at each tick. */
   pollDelivery(now: number): void {
     if (!this.isOffloaded) return
-    if (this.#isDelivering && this.phase === 'idle') this.#phaseStartedAt = now
-    this.#isDelivering = (this.socket as ConnectionSocket).owner?.isOutputHeld === true
+    if (this.isDelivering && this.phase === 'idle') this.#phaseStartedAt = now
+    this.isDelivering = (this.socket as ConnectionSocket).owner?.isOutputHeld === true
   }
 
   /** Switches to another protocol, which ends the HTTP timeouts. */
@@ -150,7 +150,7 @@ export class ClientProgress {
     const { socket } = this
     const { sendTimeout } = this.#limits
     if (this.phase === 'upgraded' || sendTimeout === Number.POSITIVE_INFINITY) return
-    const hasOutput = socket.writableLength > 0 || this.#isDelivering
+    const hasOutput = socket.writableLength > 0 || this.isDelivering
     // A timeout that the app has set overrides ours.
     if (!hasOutput || socket.timeout) this.stopSendTimeout()
     else {
@@ -158,7 +158,7 @@ export class ClientProgress {
       const { descriptor = -1 } = socket as Partial<ConnectionSocket>
       const drop = (): void => {
         // The kernel may finish a whole response, but part of one is not worth its memory.
-        const isCut = this.#isDelivering && socket.writableLength > 0
+        const isCut = this.isDelivering && socket.writableLength > 0
         // This fails only if the client has gone.
         if (isCut && !socket.destroyed) resetOnClose(descriptor)
         connection.drop()

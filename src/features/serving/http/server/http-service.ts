@@ -113,7 +113,8 @@ function serveApp(
   }
   const handler: Handler = (socket, kid) => {
     if (connections === undefined) return readyOnce().then(() => handler(socket, kid))
-    if (admitConnection(server, connections.count, socket)) connections.serveConnection(socket, kid)
+    if (admitConnection(server, connections.count, socket, connections))
+      connections.serveConnection(socket, kid)
     return undefined
   }
   const end = async () => {

@@ -1,5 +1,6 @@
 /** How a kid closes HTTP/1 connections: when it has too many, drains, or was blocked. */
 
+import { writeSync } from 'node:fs'
 import { createServer, type ServerResponse } from 'node:http'
 import { type Test, test } from 'tap'
 import { httpConnectionOf } from '../../../../../src/features/serving/http/connection.js'
@@ -9,11 +10,13 @@ import {
 } from '../../../../../src/features/serving/http/limits/limits.js'
 import { setRouter } from '../../../../../src/features/serving/http/request-router.js'
 import { attachServer } from '../../../../../src/features/serving/http/server/attach.js'
+import { ConnectionSocket } from '../../../../../src/features/serving/sockets/connection-socket.js'
 import { slotKey } from '../../../../../src/kid/runtime/handler/shared-symbols.js'
-import { rawGet } from '../../../../support/clients/raw-http.js'
+import { openSocketPair } from '../../../../../src/system/descriptors.js'
+import { rawGet, rawPost } from '../../../../support/clients/raw-http.js'
 import { FakeClock, pollUntil, runTurns } from '../../../../support/harness/fake-clock.js'
 import { createFakeSlot, drainsOn, type SlotMembers } from '../../../kid/runtime/fake-slot.js'
-import { connectPair } from '../../socket-pair.js'
+import { connectPair, openPeer } from '../../socket-pair.js'
 
 /** The app responds at once to `/`. The router marks `/poll` as a stream, and relays `/relay`. */
 function setUp(t: Test, options: HttpOptions = {}, slotMembers: SlotMembers = {}) {
@@ -202,6 +205,81 @@ test('keep-alive: an idle connection with a PROXY header stays open for 950 s', 
   t.equal(await readStates(), 'open')
   clock.advance(1_000)
   t.equal(await readStates(), 'closed')
+})
+
+test('maxConnections: the longest idle connections of a proxy give way, after 3 s', async (t) => {
+  const { clock, connections, counts, connect, readStates } = setUp(t, {}, { peerKind: 'local' })
+  await connect(rawGet('/hold'))
+  await connect()
+  const reused = await connect(rawGet())
+  for (let count = 0; count < 3; count++) await connect(rawGet())
+  clock.advance(10)
+  reused.peer.write(rawGet())
+  await pollUntil(() => reused.peer.text.split('done').length === 3)
+  clock.advance(2_989)
+  t.equal(connections.makeRoom(1), false, 'none has been idle for 3 s')
+  clock.advance(99)
+  t.equal(connections.makeRoom(1), false, 'there is no new search for 100 ms')
+  clock.advance(1)
+  for (const excess of [1, 1, 2, 3]) t.ok(connections.makeRoom(excess), 'the closing ones count')
+  t.equal(await readStates(), 'open open open closed closed closed')
+  t.strictSame([connections.makeRoom(1), connections.makeRoom(2)], [true, false])
+  t.equal(await readStates(), 'open open closed closed closed closed')
+  t.equal(counts.cut, 0)
+})
+
+test('maxConnections: a connection whose next request has begun, or is in the kernel, stays', async (t) => {
+  const { clock, connections, connect, readStates } = setUp(t, {}, { peerKind: 'local' })
+  const [begun, unread] = [await connect(rawGet()), await connect(rawGet())]
+  clock.advance(3_000)
+  begun.peer.write('GET')
+  await runTurns()
+  writeSync(Reflect.get(unread.peer, 'descriptor'), rawGet())
+  t.equal(connections.makeRoom(1), false)
+  t.equal(await readStates(), 'open open')
+})
+
+for (const [name, options, peerKind] of [
+  ['a distant client', {}, 'remote'],
+  ["a proxy with the user's keepAliveTimeout", { keepAliveTimeout: 5_000 }, 'local'],
+] as const)
+  test(`maxConnections: the idle connection of ${name} stays`, async (t) => {
+    const { clock, connections, connect } = setUp(t, options, { peerKind })
+    await connect(rawGet())
+    clock.advance(4_000)
+    t.equal(connections.makeRoom(1), false)
+  })
+
+test("refused upload: Node's timer runs, except while the refusal is delivered or once idle", async (t) => {
+  const { clock, connections } = setUp(t)
+  const slot = createFakeSlot({ peerKind: 'local' })
+  const [ours, theirs] = openSocketPair()
+  const [socket, peer] = [new ConnectionSocket(ours), openPeer(t, theirs)]
+  t.teardown(() => void socket.destroy())
+  const owner = { isOutputHeld: true, onSocketChange() {}, failed() {} }
+  socket.owner = owner
+  connections.serveConnection(socket, {
+    signal: new AbortController().signal,
+    [slotKey]: slot,
+  } as never)
+  const server = Reflect.get(socket, 'server')
+  server.prependListener('request', (_: unknown, response: ServerResponse) => {
+    response.statusCode = 413
+  })
+  peer.write(rawPost(4, 'ab'))
+  await pollUntil(() => peer.text.endsWith('done'))
+  const timeoutAfterTick = async () => {
+    await runTurns()
+    clock.advance(1_000)
+    return socket.timeout
+  }
+  t.equal(await timeoutAfterTick(), 6_000)
+  Object.assign(httpConnectionOf(socket)?.clientProgress ?? {}, { isOffloaded: true })
+  t.equal(await timeoutAfterTick(), 0, 'the kernel still holds the response')
+  owner.isOutputHeld = false
+  t.equal(await timeoutAfterTick(), 6_000, 'the client has it')
+  peer.write('cd')
+  t.equal(await timeoutAfterTick(), 0, 'the body is complete')
 })
 
 test('keep-alive: a connection is closed after a long wait, except on its first request', async (t) => {
