@@ -5,6 +5,7 @@ import {
   mainServers,
   type Results,
   type SectionName,
+  type Server,
   sectionNames,
   serverNames,
 } from '../results.js'

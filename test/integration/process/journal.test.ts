@@ -15,10 +15,7 @@ function waitForCounts({ server }: TestServer, held: number, parked: number): Pr
 
 /** Opens connections that have each had one request. */
 async function openKeptConnections(served: TestServer, count: number) {
-  const connections = Array.from(
-    { length: count },
-    () => new Connection(served.server.addresses[0]),
-  )
+  const connections = Array.from({ length: count }, () => new Connection(served))
   const [first] = await Promise.all(connections.map((connection) => connection.request()))
   await waitForCounts(served, 0, count)
   return { connections, pid: Number(first?.text) }
