@@ -55,6 +55,7 @@ export class ScriptedServer extends EventEmitter {
       backlogLengths: () => this.scenario.backlogs,
       dispatch: (event: FeatureEvent) => void this.dispatched.push(event),
       pingSilentKids: async () => {},
+      pullJournals: () => {},
     } as unknown as ParentView
   }
 
