@@ -1,6 +1,5 @@
 /** `step(state, event, now)` returns the effects of an event. round.ts has the accept round. */
 
-import type { Status } from '../protocol/statuses.js'
 import { limitStartTimeForQueuedReload } from './deadlines.js'
 import type { Effect, Event } from './events.js'
 import {
@@ -72,11 +71,12 @@ const eventHandlers: {
     unwatchListener(step, listener)
     countListenerWakeup(step, listener)
   },
-  status(step, { kid, status, isObserved, recordedAt }) {
-    // A record is handled at its own time, which may lie before that of earlier steps.
-    const stepAtTime = recordedAt === undefined ? step : { ...step, now: recordedAt }
-    receiveStatus(stepAtTime, getKid(step.state, kid), status, isObserved)
-  },
+  // A record is handled at its own time, which may lie before that of earlier steps.
+  status: (step, event) =>
+    receiveStatus(
+      event.recordedAt === undefined ? step : { ...step, now: event.recordedAt },
+      event,
+    ),
   protocolViolation: (step, { kid, reason, detail }) =>
     killKid(step, getKid(step.state, kid), reason ?? 'protocol', detail),
   hangup: (step, { kid }) => onPipeClosed(step, getKid(step.state, kid)),
@@ -193,7 +193,11 @@ function onConnectionsShed(
   }
 }
 
-function receiveStatus(step: Step, kid: Kid, status: Status, isObserved = false): void {
+function receiveStatus(step: Step, event: Extract<Event, { type: 'status' }>): void {
+  const { status, isObserved, recordedAt } = event
+  const kid = getKid(step.state, event.kid)
+  // A `resume` is recorded before its request's microtasks run, and those may block the kid.
+  const isSignOfLife = recordedAt === undefined || status.type !== 'resume'
   const isReported = isObserved && kid.stage !== 'killed'
   const stateBefore = getKidState(kid)
   const violation = onStatus(step, kid, status)
@@ -201,7 +205,7 @@ function receiveStatus(step: Step, kid: Kid, status: Status, isObserved = false)
   if (isReported && violation === undefined)
     step.effects.unshift({ type: 'statusReceived', kid: kid.number, status })
   if (violation !== undefined) killKid(step, kid, 'protocol', violation)
-  else if (kid.stage !== 'killed') {
+  else if (kid.stage !== 'killed' && isSignOfLife) {
     // The kid is responsive, so it has read its notices.
     kid.unreadNotices = 0
     kid.lastStatusAt = Math.max(kid.lastStatusAt, step.now)

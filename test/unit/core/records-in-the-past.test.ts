@@ -20,12 +20,14 @@ function setUp(pick: 'warm' | 'fair' = 'warm') {
   return { scenario, record }
 }
 
-test('journal record: the slot, the last status and the last traffic get its time', async (t) => {
+test('journal record: a resume starts a slot and traffic at its time, and a park is a sign of life', async (t) => {
   const { scenario, record } = setUp()
+  const kid = scenario.kid(1)
   record(1, 'resume', 1_500)
-  const { activeBatches, lastStatusAt } = scenario.kid(1)
-  const times = [activeBatches[0]?.startedAt, lastStatusAt, scenario.state.traffic.lastAt]
-  t.strictSame(times, [1_500, 1_500, 1_500])
+  t.strictSame([kid.activeBatches[0]?.startedAt, scenario.state.traffic.lastAt], [1_500, 1_500])
+  t.equal(kid.lastStatusAt, 1_000, 'the request may still block in the same turn')
+  record(1, 'park', 1_600)
+  t.equal(kid.lastStatusAt, 1_600)
 })
 
 test('journal record: an old one moves back neither the last status nor the last traffic', async (t) => {
@@ -40,7 +42,9 @@ test("journal record: restarts a ping's timeout only if it is the later of the t
   const { scenario, record } = setUp()
   const ping = { sentAt: 1_100, timeoutStartedAt: 1_600, isLate: true, isLogged: false }
   scenario.kid(1).ping = { ...ping }
-  record(1, 'resume', 1_500)
+  record(1, 'resume', 1_400)
+  record(1, 'park', 1_500)
+  record(1, 'resume', 1_650)
   t.strictSame(scenario.kid(1).ping, ping)
   record(1, 'park', 1_700)
   t.strictSame(scenario.kid(1).ping, { ...ping, timeoutStartedAt: 1_700, isLate: false })
