@@ -130,6 +130,20 @@ test('kidOutput inherit: stdout stays non-blocking after a fork, a reload and an
   await run.end(t)
 })
 
+test("kidOutput inherit: an app's child process keeps a blocking stdout, as under node", async (t) => {
+  // The child outlasts a tick of the parent.
+  const source = `require('node:http').createServer((_, response) => {
+    const script = 'sleep 1.5; grep flags /proc/self/fdinfo/1'
+    require('node:child_process').spawn('sh', ['-c', script], { stdio: 'inherit' })
+    response.end(String(process.pid))
+  }).listen(0, '127.0.0.1')`
+  const run = await start(t, source)
+  await request(run)
+  await run.waitForOutput('flags')
+  t.equal(Number.parseInt(/\d+/.exec(run.stdout)?.[0] ?? '4000', 8) & constants.O_NONBLOCK, 0)
+  await run.stop(t)
+})
+
 test('kidOutput inherit: a reload turns it on and off, and stderr is passed through', async (t) => {
   const cwd = createProject(t, `console.error('loaded'); ${app()}`)
   const configure = (kidOutput: string) =>

@@ -15,8 +15,9 @@ export function shareStdoutWithKids(server: ServerView): ParentFeature {
   const { logFile = '-' } = server.options
   const reportedReasons = new Set<string>()
   let isShared = false
+  let { ppid } = process
   // Besides a spawn, the exit of a Node.js process may clear O_NONBLOCK: it restores the flag that
-  // it found at its start. The tick covers an old parent, and the child processes of apps.
+  // it found at its start. Not at each tick, because an app's child process may fail on EAGAIN.
   const restoreFlag = () => (isShared ? makeStdoutNonBlocking() : undefined)
   return {
     checkOptions(options) {
@@ -34,7 +35,12 @@ export function shareStdoutWithKids(server: ServerView): ParentFeature {
       const settings = () => ({ inheritsStdout: true, redirectedFds: [stdoutFd] })
       return { stdoutFd, settings, start: restoreFlag, onReaped: restoreFlag }
     },
-    onTick: restoreFlag,
+    onTick() {
+      if (!isShared || process.ppid === ppid) return
+      // The old parent of an upgrade has exited.
+      ppid = process.ppid
+      restoreFlag()
+    },
   }
 }
 
