@@ -8,11 +8,11 @@ import {
   openSync,
   readSync,
   renameSync,
-  unlinkSync,
   writeSync,
 } from 'node:fs'
 import { UsageError } from '../../../common/errors.js'
 import { openSafely } from '../../../system/files/safe-files.js'
+import { tryUnlink } from '../../../system/files/unlink.js'
 import {
   identifySocketFile,
   isSameFileAtPath,
@@ -49,8 +49,9 @@ export class PidFile {
     return withPathLock(path, async () => {
       assertReplaceable(path)
       const tempPath = `${path}.${process.pid}`
-      // A dead process with the same pid may have left this file behind.
-      unlinkQuietly(tempPath)
+      // A dead process with the same pid may have left this file behind. If it cannot be removed,
+      // opening it fails with the reason.
+      tryUnlink(tempPath)
       let fd: number | undefined
       try {
         const { O_RDWR, O_CREAT, O_EXCL, O_NOFOLLOW } = constants
@@ -65,7 +66,7 @@ export class PidFile {
       } catch (error) {
         if (fd !== undefined) {
           closeSync(fd)
-          unlinkQuietly(tempPath)
+          tryUnlink(tempPath)
         }
         throw writeError(path, error)
       }
@@ -94,7 +95,7 @@ export class PidFile {
    * done about an error.
    */
   remove(): void {
-    if (isSameFileAtPath(this.#file)) unlinkQuietly(this.#file.path)
+    if (isSameFileAtPath(this.#file)) tryUnlink(this.#file.path)
     closeSync(this.#fd)
   }
 
@@ -134,15 +135,6 @@ function assertReplaceable(path: string): void {
     }
   } finally {
     closeSync(fd)
-  }
-}
-
-function unlinkQuietly(path: string): void {
-  try {
-    unlinkSync(path)
-  } catch {
-    // The file is already gone or cannot be removed. In the latter case, opening it fails with the
-    // reason.
   }
 }
 

@@ -10,6 +10,7 @@ import type { KidProcess } from '../../../../../kid/lifecycle/kid-process.js'
 import { describePendingCount } from '../../../../../kid/lifecycle/unfinished-work.js'
 import type { KidListener } from '../../../../../kid/runtime/handler/handler.js'
 import { close, setNonBlocking } from '../../../../../system/descriptors.js'
+import { tryUnlink } from '../../../../../system/files/unlink.js'
 import { signalProcess } from '../../../../../system/processes/start-process.js'
 import { ConnectionSocket } from '../../../sockets/connection-socket.js'
 import { socketNameOf, socketPathOf, type WorkerExit, type WorkerPlan } from '../protocol.js'
@@ -19,7 +20,6 @@ import {
   duplicateFd,
   listenAtFile,
   listenAtName,
-  removeSocketFile,
 } from '../system/worker-sockets.js'
 import {
   type InheritedListener,
@@ -175,7 +175,8 @@ export class UnitPrimary extends UnitMember {
     } finally {
       if (listener !== undefined) close(listener)
       if (fileListener !== undefined) {
-        removeSocketFile(socketPathOf(socket))
+        // An unused socket file is harmless, and must not fail the fork.
+        tryUnlink(socketPathOf(socket))
         close(fileListener)
       }
     }

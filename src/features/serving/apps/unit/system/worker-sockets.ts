@@ -1,11 +1,12 @@
 /** Connects the parent to a process that it does not spawn, without passing a descriptor. */
 
-import { chmodSync, constants, fstatSync, lstatSync, openSync, unlinkSync } from 'node:fs'
+import { chmodSync, constants, fstatSync, lstatSync, openSync } from 'node:fs'
 import { SystemError } from '../../../../../common/errors.js'
 import { binding } from '../../../../../system/binding.js'
 import { close, isReadable } from '../../../../../system/descriptors.js'
 import { throwIfErrno } from '../../../../../system/errno.js'
 import { hasFacility } from '../../../../../system/facilities.js'
+import { tryUnlink } from '../../../../../system/files/unlink.js'
 import { fdPath } from '../../../../../system/processes/proc.js'
 import { peerCredentials } from '../../../../../system/sockets/connection-ends.js'
 
@@ -65,18 +66,10 @@ export function listenAtFile(path: string): number | undefined {
       return fd
     }
   } catch {
-    removeSocketFile(path)
+    tryUnlink(path)
   }
   close(fd)
   return undefined
-}
-
-export function removeSocketFile(path: string): void {
-  try {
-    unlinkSync(path)
-  } catch {
-    // An unused socket file is harmless, and must not fail the fork.
-  }
 }
 
 /**

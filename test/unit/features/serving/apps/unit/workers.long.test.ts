@@ -23,7 +23,6 @@ import {
   connectToName,
   listenAtFile,
   listenAtName,
-  removeSocketFile,
 } from '../../../../../../src/features/serving/apps/unit/system/worker-sockets.js'
 import type { KidExit, LaunchEvents } from '../../../../../../src/parent/kids/kid-process.js'
 import type { KidResource } from '../../../../../../src/parent/kids/spawn/kid-resource.js'
@@ -36,6 +35,7 @@ import {
 } from '../../../../../../src/system/descriptors.js'
 import { negatedErrno } from '../../../../../../src/system/errno.js'
 import { hasFacility } from '../../../../../../src/system/facilities.js'
+import { tryUnlink } from '../../../../../../src/system/files/unlink.js'
 import { listOpenFds, waitUntil } from '../../../../../support/harness/processes.js'
 import { replaceProperties } from '../../../../../support/harness/replace.js'
 import { connectKid } from '../pipe-client.js'
@@ -120,7 +120,7 @@ test(
     const { socket, name } = listenAsPrimary(t)
     const path = socketPathOf(socket)
     const listener = listenAtFile(path) as number
-    t.teardown(() => removeSocketFile(path))
+    t.teardown(() => tryUnlink(path))
     t.equal(statSync(path).mode & 0o777, 0o600, 'other users cannot connect to the file')
     const flood = () => {
       for (let i = 0; i < 1_000; i++) close(connectToName(name, process.pid))
@@ -144,11 +144,11 @@ test('rendezvous: the parent does not connect through a link to another socket',
   for (const createLink of [symlinkSync, linkSync]) {
     createLink(path, link)
     t.equal(connectToFile(link, process.pid), undefined)
-    removeSocketFile(link)
+    tryUnlink(link)
   }
   t.throws(() => acceptFromProcess(listener, process.pid), { code: 'EAGAIN' })
   t.equal(listOpenFds().length, fdCount)
-  removeSocketFile(path)
+  tryUnlink(path)
   close(listener)
 })
 
@@ -156,12 +156,12 @@ test('rendezvous: on macOS, the parent connects only to a socket file whose owne
   replaceProperties(t, process, { platform: 'darwin' })
   const [path, link] = [socketPathOf(randomUUID()), socketPathOf(randomUUID())]
   const listener = listenAtFile(path) as number
-  t.teardown(() => removeSocketFile(path))
+  t.teardown(() => tryUnlink(path))
   t.equal(listenAtName(socketNameOf(randomUUID())), undefined)
   for (const createLink of [symlinkSync, linkSync]) {
     createLink(path, link)
     t.equal(connectToFile(link, 0), undefined)
-    removeSocketFile(link)
+    tryUnlink(link)
   }
   for (const fd of [connectToFile(path, 0) as number, acceptFromProcess(listener, 0)]) close(fd)
   assertNoOtherClient(listener)
