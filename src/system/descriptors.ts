@@ -237,11 +237,7 @@ export function close(fd: number): void {
  * @throws SystemError
  */
 export function setNonBlocking(fd: number, on: boolean): void {
-  const flags = throwIfErrno(
-    binding.getStatusFlags(fd),
-    'reading descriptor flags',
-    `descriptor ${fd}`,
-  )
+  const flags = readStatusFlags(fd)
   const newFlags = on ? flags | binding.O_NONBLOCK : flags & ~binding.O_NONBLOCK
   if (newFlags === flags) return
   throwIfErrno(binding.setStatusFlags(fd, newFlags), 'setting descriptor flags', `descriptor ${fd}`)
@@ -252,12 +248,11 @@ export function setNonBlocking(fd: number, on: boolean): void {
  * @throws SystemError
  */
 export function isNonBlocking(fd: number): boolean {
-  const flags = throwIfErrno(
-    binding.getStatusFlags(fd),
-    'reading descriptor flags',
-    `descriptor ${fd}`,
-  )
-  return (flags & binding.O_NONBLOCK) !== 0
+  return (readStatusFlags(fd) & binding.O_NONBLOCK) !== 0
+}
+
+function readStatusFlags(fd: number): number {
+  return throwIfErrno(binding.getStatusFlags(fd), 'reading descriptor flags', `descriptor ${fd}`)
 }
 
 /**
