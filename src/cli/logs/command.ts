@@ -7,6 +7,7 @@ import { isatty } from 'node:tty'
 import { findProjectOrDirectory } from '../../features/admin/project.js'
 import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 import { ctlExitCodes, NoServerError } from '../ctl/client.js'
+import type { ServerSelector } from '../ctl/discovery.js'
 import { exitOnStdoutError } from '../output-errors.js'
 import { createJournalCommand } from '../state/log-destination.js'
 import { readServerRecords } from '../state/server-record.js'
@@ -21,13 +22,7 @@ import {
 import { type LogsRequest, parseLogsFlags } from './flags.js'
 import { LogReader } from './log-reader.js'
 import { mergeByTime } from './merge.js'
-import {
-  findRunningSources,
-  isInProject,
-  type LogSource,
-  type ServerSelector,
-  selectSources,
-} from './sources.js'
+import { findRunningSources, isInProject, type LogSource, selectSources } from './sources.js'
 
 /** Polling also works on network file systems, and needs no inotify watch. */
 const pollIntervalMs = 200

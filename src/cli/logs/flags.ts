@@ -4,9 +4,9 @@ import { Command } from 'commander'
 import { throwUsageErrorIf } from '../../common/errors.js'
 import { parseDuration } from '../../options/durations.js'
 import { throwInvalidValue } from '../../options/option-kinds.js'
+import type { ServerSelector } from '../ctl/discovery.js'
 import { parseCommand } from '../flags.js'
 import { levelsByName } from './entries.js'
-import type { ServerSelector } from './sources.js'
 
 const defaultLineCount = 40
 

@@ -2,7 +2,7 @@
 
 import type { Project } from '../../features/admin/project.js'
 import { inferProjects } from '../ctl/compat/server-status.js'
-import { chooseServer, findServers } from '../ctl/discovery.js'
+import { chooseServer, findServers, type ServerSelector } from '../ctl/discovery.js'
 import { parseResponseBody } from '../ctl/response-validation.js'
 import { isOtherProject } from '../project-match.js'
 import { findLogDestination } from '../state/log-destination.js'
@@ -11,13 +11,6 @@ import type { ServerRecord } from '../state/server-record.js'
 export interface LogSource extends ServerRecord {
   /** Present if the server is running. */
   readonly pid?: number
-}
-
-/** The flags that select a server. */
-export interface ServerSelector {
-  readonly name?: string
-  readonly pid?: string
-  readonly control?: string
 }
 
 /** A blocked server is a reason to read its log, so do not wait long. It still has its record. */
