@@ -31,7 +31,6 @@ interface Connection {
   readonly fd: number
   readonly scheduledAt: number
   readonly isHeavy: boolean
-  isSent: boolean
   isAnswered: boolean
 }
 
@@ -72,7 +71,6 @@ export function generateLoad(load: LabLoad): LabLoadResult {
       fd,
       scheduledAt,
       isHeavy,
-      isSent: false,
       isAnswered: false,
     }
     openConnections.set(fd, connection)
@@ -83,7 +81,6 @@ export function generateLoad(load: LabLoad): LabLoadResult {
     const request = connection.isHeavy ? load.requests.heavyRequest : load.requests.lightRequest
     const writeResult = writeText(connection.fd, request)
     if (writeResult === request.length) {
-      connection.isSent = true
       unsentConnections.delete(connection)
       if (addToEpoll(epoll, connection.fd, false) < 0) end(connection, false)
     } else if (writeResult === EAGAIN) {
