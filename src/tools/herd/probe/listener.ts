@@ -5,6 +5,7 @@ import { type Stats, statSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { basename, isAbsolute } from 'node:path'
 import pTimeout from 'p-timeout'
+import { tryStat } from '../../../common/directory.js'
 import { UsageError } from '../../../common/errors.js'
 import { pathInRootOf, workingDirectoryLink } from '../../../system/processes/process-info.js'
 import { readUnixSockets, type UnixSocket } from '../../../system/sockets/network-namespace.js'
@@ -120,11 +121,7 @@ function statSocketFile(path: string): Stats | undefined {
 }
 
 function isSameFile(path: string, file: Stats): boolean {
-  try {
-    const { dev, ino } = statSync(path)
-    return dev === file.dev && ino === file.ino
-  } catch {
-    // The socket of an unrelated server may be deleted or out of our reach.
-    return false
-  }
+  // The socket of an unrelated server may be deleted or out of our reach.
+  const stats = tryStat(path)
+  return stats?.dev === file.dev && stats.ino === file.ino
 }
