@@ -15,7 +15,8 @@ import { SimulatedParent, type StepFunction } from './parent.js'
 import type { ParentKernel } from './parent-io.js'
 import { KidProcess, ParentProcess } from './processes.js'
 import {
-  type ServiceHost as AroundService,
+  type ServiceEnvironment,
+  type ServiceHost,
   type SimulatedConnection,
   SimulatedService,
 } from './service.js'
@@ -23,7 +24,7 @@ import {
 const tickIntervalMs = 1_000
 const never = Number.POSITIVE_INFINITY
 
-export interface SimulationEnvironment {
+export interface SimulationEnvironment extends ServiceEnvironment {
   readonly cores: number
   /** The maximum length of each backlog. Further connections are refused. */
   readonly backlog: number
@@ -31,15 +32,6 @@ export interface SimulationEnvironment {
   startupCpuMs(kid: number): number | undefined
   /** The errno name with which a kid's next accept fails; undefined if it succeeds. */
   acceptError(kid: SimulatedKid, listener: number): string | undefined
-  /**
-   * Called when a handler starts on a request. `onRequestServed` is called when it has responded.
-   */
-  onRequestStart(request: SimulatedRequest): void
-  onRequestServed(request: SimulatedRequest): void
-  /** Whether the request that a kid starts now fails at once. */
-  shouldRequestFail(kid: SimulatedKid): boolean
-  /** The minimum duration of an asynchronous wait that starts now, to simulate a slow backend. */
-  backendDelayMs(): number
   /** Called when a connection is closed because of a timeout. */
   onConnectionCut(visit: SimulatedConnection): void
   /** Called when a client's connection has ended, or was dropped from the backlog. */
@@ -73,7 +65,7 @@ const defaultEnvironment: SimulationEnvironment = {
   step,
 }
 
-export class SimulatedServer implements KidKernel, ParentKernel, AroundService {
+export class SimulatedServer implements KidKernel, ParentKernel, ServiceHost {
   readonly clock: Clock
   readonly machine: SimulatedMachine
   readonly parent: SimulatedParent

@@ -25,16 +25,23 @@ const idleAfterMs = 1_000
 const blockingCallMs = 20
 const never = Number.POSITIVE_INFINITY
 
+/** The part of a simulation's environment that concerns requests. */
+export interface ServiceEnvironment {
+  /**
+   * Called when a handler starts on a request. `onRequestServed` is called when it has responded.
+   */
+  onRequestStart(request: SimulatedRequest): void
+  onRequestServed(request: SimulatedRequest): void
+  /** Whether the request that a kid starts now fails at once. */
+  shouldRequestFail(kid: SimulatedKid): boolean
+  /** The minimum duration of an asynchronous wait that starts now, to simulate a slow backend. */
+  backendDelayMs(): number
+}
+
 /** What the service needs from the simulated server. */
 export interface ServiceHost {
   readonly now: number
-  readonly environment: {
-    onRequestStart(request: SimulatedRequest): void
-    onRequestServed(request: SimulatedRequest): void
-    shouldRequestFail(kid: SimulatedKid): boolean
-    /** The minimum duration of an asynchronous wait that starts now. */
-    backendDelayMs(): number
-  }
+  readonly environment: ServiceEnvironment
   /** Delivers an event to a kid after a delay. The event returns its CPU time. */
   scheduleEvent(kid: SimulatedKid, milliseconds: number, event: () => number): void
   /**
