@@ -26,9 +26,6 @@ export interface CaseResult {
 /** A protocol version that does not exist. */
 const unsupportedVersion = '0'
 
-/** The titles of all cases, in order. */
-export const caseTitles: readonly string[] = cases.map(({ title }) => title)
-
 /** The cases whose current or former title contains `only`. */
 export function selectCases(only: string): ConformanceCase[] {
   return cases.filter(

@@ -7,7 +7,8 @@ import { readFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { parseFlags } from '../../../src/cli/flags.js'
 import { UsageError } from '../../../src/common/errors.js'
-import { caseTitles, selectCases } from '../../../src/tools/conform/run.js'
+import { cases } from '../../../src/tools/conform/cases.js'
+import { selectCases } from '../../../src/tools/conform/run.js'
 import { CliRun, fixture } from '../../support/harness/run.js'
 
 /** Generous timeouts, so that a busy machine does not fail the kid. */
@@ -30,9 +31,9 @@ test('conform command: the built-in kid passes every case', async (t) => {
   t.strictSame(
     lines.map((line) => line.replace(/ \(.*/, '')),
     [
-      ...caseTitles.slice(0, -1).map((title) => `ok   ${title}`),
-      `skip ${caseTitles.at(-1)}: this is preforkd's own kid`,
-      `${caseTitles.length - 1} passed, 0 failed, 1 skipped`,
+      ...cases.slice(0, -1).map(({ title }) => `ok   ${title}`),
+      `skip ${cases.at(-1)?.title}: this is preforkd's own kid`,
+      `${cases.length - 1} passed, 0 failed, 1 skipped`,
     ],
   )
   t.equal(code, 0)
@@ -42,9 +43,9 @@ test('conform command: stops after a kid fails to come up, and shows its output'
   const kid = `${process.execPath} ${fixture('kids/exits-on-boot.js')}`
   const { code, lines } = await conform(t, ['--kid', kid])
   t.strictSame(lines, [
-    `FAIL ${caseTitles[0]}: expected "idle SLOTS", but it sent nothing, and exited with code 7`,
+    `FAIL ${cases[0]?.title}: expected "idle SLOTS", but it sent nothing, and exited with code 7`,
     '     the kid wrote: I cannot find my socks',
-    `0 passed, 1 failed, 0 skipped, ${caseTitles.length - 1} not run, because the kid does not start`,
+    `0 passed, 1 failed, 0 skipped, ${cases.length - 1} not run, because the kid does not start`,
   ])
   t.equal(code, 1)
 })

@@ -9,7 +9,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
-import { type CaseResult, caseTitles, runConformanceCases } from '../../../src/tools/conform/run.js'
+import { cases } from '../../../src/tools/conform/cases.js'
+import { type CaseResult, runConformanceCases } from '../../../src/tools/conform/run.js'
 import { skipIfMissing } from '../../support/harness/peers.js'
 import { withTimeout } from '../../support/harness/processes.js'
 import { TestServer } from '../../support/harness/test-server.js'
@@ -97,7 +98,7 @@ for (const [name, { needs, command, request, response, only = '' }] of Object.en
       results.filter(({ outcome }) => outcome === 'FAIL'),
       [],
     )
-    t.equal(results.length, caseTitles.filter((title) => title.includes(only)).length)
+    t.equal(results.length, cases.filter(({ title }) => title.includes(only)).length)
     const skipped = results.filter(({ outcome }) => outcome === 'skip')
     t.ok(skipped.every(({ remark }) => /one slot|SLOTS (next|pings)/.test(remark ?? '')))
 

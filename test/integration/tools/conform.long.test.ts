@@ -5,7 +5,8 @@
 
 import t from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
-import { caseTitles, runConformanceCases } from '../../../src/tools/conform/run.js'
+import { cases } from '../../../src/tools/conform/cases.js'
+import { runConformanceCases } from '../../../src/tools/conform/run.js'
 import { findUnreaped } from '../../support/harness/final-checks.js'
 import { childPids, listOpenFds, waitUntil } from '../../support/harness/processes.js'
 import { fixture } from '../../support/harness/test-server.js'
@@ -103,7 +104,7 @@ function optionsForKid(name: string) {
     kid: [process.execPath, fixture(`kids/${name}.js`)],
     kids: 1,
     lateAfter: 'never',
-    env: { BAD_KIDS: caseTitles.map((_, i) => i + 1).join(',') },
+    env: { BAD_KIDS: cases.map((_, i) => i + 1).join(',') },
   })
 }
 
