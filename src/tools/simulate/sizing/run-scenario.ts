@@ -29,13 +29,12 @@ export interface Scenario {
   readonly clientTimeoutMs?: number | undefined
 }
 
-/** A snapshot of the kids that are up, the slots in use and the waiting connections. */
+/** A snapshot of the kids that are up and the slots in use. */
 export interface Sample {
   /** Seconds since the start of the load. */
   readonly atSeconds: number
   readonly kidsUp: number
   readonly usedSlots: number
-  readonly waitingCount: number
 }
 
 export interface SimulationResult {
@@ -156,7 +155,6 @@ export function runScenario(scenario: Scenario): SimulationResult {
         atSeconds: (until - startTime) / 1_000,
         kidsUp: runningKids.length,
         usedSlots: takenSlots,
-        waitingCount: waitingCount,
       })
       ;[used, end] = [usedNow, until]
     } else if (takenSlots + waitingCount + generator.retryingCount === 0) break
