@@ -61,7 +61,9 @@ export function warnAboutOldVersion(report: StatusResponse): void {
   const isUpgradeOff = options.some(({ name, value }) => name === 'upgrade' && value === 'off')
   // Neither a container's first process nor a server of a list can be upgraded.
   const canUpgrade = !isUpgradeOff && pid !== 1 && supervisorPid(pid) === undefined
-  const remedy = `${canUpgrade ? `run preforkd ctl upgrade --pid ${pid}, or ` : ''}stop the server and start it again`
+  // The new parent starts from the server's installation, which need not be this command's.
+  const upgrade = `run preforkd ctl upgrade --pid ${pid} if you have updated the server's own installation, or `
+  const remedy = `${canUpgrade ? upgrade : ''}stop the server and start it again`
   printWarning(
     `the server ${name || `with pid ${pid}`} still runs preforkd ${version}, and this command is ${packageVersion()}; a reload does not change that: ${remedy}`,
   )

@@ -50,10 +50,12 @@ export async function fetchNodeForUpgrade(
   )
 }
 
-/** Up to 0.10.0, a server of a list refuses an upgrade with advice that keeps its old version. */
+/** Up to 0.10.0, a supervised server refuses an upgrade with advice that keeps its old version. */
 export function rethrowWithoutReloadAdvice(error: unknown): never {
   if (error instanceof RequestRefusedError)
-    error.message = error.message.replace('use preforkd reload, or stop', 'stop')
+    error.message = error.message
+      .replace('use preforkd reload, or stop', 'stop')
+      .replace('reload with HUP', 'stop the server and start it again')
   throw error
 }
 

@@ -376,8 +376,9 @@ test('ctl: reload, status and list name a server that runs an older preforkd', a
   const server = await addServer('a', pidA, { version: '0.9.5' })
   const notice = `stderr: preforkd: the server a still runs preforkd 0.9.5, and this command is ${packageVersion()}; a reload does not change that: `
   const remedy = 'stop the server and start it again\nexit 0'
+  const upgrade = `run preforkd ctl upgrade --pid ${pidA} if you have updated the server's own installation`
   for (const line of ['ctl reload', 'ctl restart', 'ctl status', 'list']) {
-    t.match(await run(line), `${notice}run preforkd ctl upgrade --pid ${pidA}, or ${remedy}`, line)
+    t.match(await run(line), `${notice}${upgrade}, or ${remedy}`, line)
     t.notMatch(await run(`${line} --json`), 'stderr', `${line} --json`)
   }
   t.notMatch(await run('ctl status --ready'), 'stderr')
@@ -409,12 +410,14 @@ test('ctl: reload, status and list name a server that runs an older preforkd', a
   }
 })
 
-test("ctl upgrade: drops an older list's advice to reload", async (t) => {
+test("ctl upgrade: drops an older server's advice to reload", async (t) => {
   const { addServer, run } = setUp(t)
   const server = await addServer('a', pidA)
   const remedy = 'stop the server and start it again'
-  server.replies['/upgrade'] = refusal(`no upgrade: why; use preforkd reload, or ${remedy}`)
-  t.equal(await run('ctl upgrade'), `exit 1: no upgrade: why; ${remedy}`)
+  for (const advice of [`use preforkd reload, or ${remedy}`, 'reload with HUP']) {
+    server.replies['/upgrade'] = refusal(`no upgrade: why; ${advice}`)
+    t.equal(await run('ctl upgrade'), `exit 1: no upgrade: why; ${remedy}`)
+  }
 })
 
 test("ctl: list and a list's commands skip a server that runs outside the list", async (t) => {
