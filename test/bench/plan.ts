@@ -98,7 +98,7 @@ export const fullPlan: Plan = {
   harm: { rounds: 3, workloads: workloadNames },
   latency: { rounds: 7, seconds: 2, settleSeconds: 5 },
   deploys: { rounds: 3, seconds: 10 },
-  ordinary: { warmUpSeconds: 20, rounds: 7, seconds: 3 },
+  ordinary: { warmUpSeconds: 20, rounds: 15, seconds: 3 },
   logLines: { warmUpLines: 40_000, rounds: 11, lines: 10_000, floodLines: 1_000_000 },
   throughput: {
     rounds: 7,
