@@ -64,8 +64,9 @@ for (const [name, options, event, reason] of [
       for (let i = 0; i < 3; i++) await visit(served, (socket) => socket.destroy())
       for (let i = 0; i < 3; i++) {
         const socket = connect(portOf(served), '127.0.0.1').on('error', () => {})
-        await once(socket, 'connect')
-        socket.resetAndDestroy()
+        // The kid may reset an untrusted peer before that has seen its own `connect`.
+        socket.once('connect', () => socket.resetAndDestroy())
+        await new Promise((resolve) => socket.once('close', resolve))
       }
       await served.until(() => served.counters.done === 6)
       await visit(served, (socket) => socket.destroy())
