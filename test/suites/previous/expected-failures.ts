@@ -42,5 +42,10 @@ export const expectedFailures: readonly ExpectedFailure[] = [
   },
 ]
 
-/** Helpers of the release's tests that no longer fit, each with its successor in this checkout. */
-export const replacedHelpers: Readonly<Record<string, string>> = {}
+/** Files of the release's tests that no longer fit, each with its successor in this checkout. */
+export const replacedFiles: Readonly<Record<string, string>> = {
+  // These two import the internal `caseTitles`. Their successors assert the same with `cases`.
+  'test/integration/cli/conform.long.test.ts': 'test/integration/cli/conform.long.test.ts',
+  'test/integration/process/kids-in-other-languages.long.test.ts':
+    'test/integration/process/kids-in-other-languages.long.test.ts',
+}

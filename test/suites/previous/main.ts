@@ -25,7 +25,7 @@ import {
   install,
   releases,
 } from '../../integration/release/releases.js'
-import { expectedFailures, replacedHelpers } from './expected-failures.js'
+import { expectedFailures, replacedFiles } from './expected-failures.js'
 
 const userLevelTests =
   /^test\/(unit\/cli\/.+|suites\/drain\/.+|integration\/(examples|(cli|process|simulated-users)\/.+|docs\/(guide|tcp)))(\.long)?\.test\.ts$/
@@ -51,7 +51,7 @@ async function assembleProject(folder: string): Promise<void> {
   extractRelease(commit, folder, ['.', ':!src', ':!package.json'])
   install(currentCheckout, folder)
   cpSync(join(currentCheckout, 'src'), join(folder, 'src'), { recursive: true })
-  for (const [path, successor] of Object.entries(replacedHelpers)) {
+  for (const [path, successor] of Object.entries(replacedFiles)) {
     cpSync(join(currentCheckout, successor), join(folder, successor))
     if (path !== successor)
       writeFileSync(join(folder, path), `export * from './${relative(dirname(path), successor)}'`)
