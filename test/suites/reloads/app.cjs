@@ -4,6 +4,7 @@ const { createServer } = require('node:http')
 const { behavior, startMs } = require('./behavior.json')
 
 let firstRequestAt
+let requestCount = 0
 
 const answerAfter = (delayMs, status) => (_, response) => {
   const timer = setTimeout(() => response.writeHead(status).end(), delayMs)
@@ -21,8 +22,9 @@ const behaviors = {
   open500: (_, response) => response.writeHead(500).write('a'),
   hang: () => {},
   hangInBody: (_, response) => response.write('a'),
+  // Not random: among 20 requests, chance would now and then make most of them good.
   mostly503: (request, response) =>
-    answerAfter(5, Math.random() < 0.2 ? 200 : 503)(request, response),
+    answerAfter(5, requestCount++ % 5 === 0 ? 200 : 503)(request, response),
   slow: answerAfter(2_000, 200),
   cached: answerAfter(100, 200),
   coldCache(request, response) {
