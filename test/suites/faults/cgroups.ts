@@ -1,8 +1,17 @@
 /** Imposes real kernel limits on single processes with cgroups v1. Requires root. */
 
-import { accessSync, constants, existsSync, mkdirSync, rmdirSync, writeFileSync } from 'node:fs'
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmdirSync,
+  writeFileSync,
+} from 'node:fs'
 import { basename } from 'node:path'
 import { cgroupDirectories } from '../../../src/system/processes/cgroups.js'
+import { waitUntil } from '../../support/harness/processes.js'
 import type { TestBed } from './test-bed.js'
 
 /** New cgroups go below this one, so that the limits of the whole run still apply. */
@@ -30,7 +39,11 @@ export function createCgroup(testBed: TestBed, controller: 'memory' | 'pids', li
   // Not named after a pid, which a run in another PID namespace may have too.
   const path = `${ownCgroup(controller)}/${basename(testBed.directory)}`
   mkdirSync(path)
-  testBed.afterProcessesExit(() => rmdirSync(path))
+  testBed.afterProcessesExit(async () => {
+    // A killed process is no longer found by its environment while the kernel still tears it down.
+    await waitUntil(() => readFileSync(`${path}/tasks`, 'utf8') === '', 'the cgroup to be empty')
+    rmdirSync(path)
+  })
   const setLimit = (limit: string) => {
     const [name = '', value = ''] = limit.split('=')
     writeFileSync(`${path}/${name}`, value)
