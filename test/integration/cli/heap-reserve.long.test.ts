@@ -1,7 +1,9 @@
-/** The heap reserve of `leakGuard` leaves an app no worse off than under plain `node`. */
+/** The kid's side of `leakGuard` leaves an app no worse off than under plain `node`. */
 
+import { execFile } from 'node:child_process'
 import { copyFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { type Test, test } from 'tap'
 import { nativeFilePath } from '../../../src/system/native-files.js'
 import { fetchBody, sendRequest } from '../../support/clients/http.js'
@@ -81,4 +83,13 @@ test('heap reserve: it takes at most half of what is free in a cgroup', async (t
   const { leakToLimit } = await start(t, preforkd, fakeCgroup)
   const reserve = await leakToLimit()
   t.ok(reserve >= 24 && reserve <= 40, `${reserve} MiB of 80`)
+})
+
+test('heap readings: those of an idle heap near its limit do not keep V8 collecting', async (t) => {
+  const args = ['--max-old-space-size=128', '--expose-gc', fixture('tight-heap.js')]
+  const { stdout } = await promisify(execFile)(process.execPath, args)
+  const { majorCount, hasReported } = JSON.parse(stdout)
+  t.ok(hasReported)
+  // Each reading may start one, and there is at most one reading per second.
+  t.ok(majorCount <= 6, `${majorCount} major collections in 3 s`)
 })

@@ -24,6 +24,7 @@ import {
 } from './kid/heap-limit.js'
 import { HeapSampler } from './kid/heap-sampler.js'
 import { hasOtherHeapCallback } from './kid/other-heap-callbacks.js'
+import { isHeapTight } from './leaks/rules.js'
 import {
   type HeapMessage,
   type HeapReading,
@@ -31,6 +32,13 @@ import {
   minReserveBytes,
   splitMessage,
 } from './protocol.js'
+
+/**
+ * Near its limit, V8 starts a major collection as soon as anything is allocated in the old space,
+ * as a reading does. If that collection got a reading too, they would never end, and V8 would abort.
+ */
+const tightReadingIntervalMs = 1_000
+const sentinelsPerBatch = 32
 
 /** Must stay reachable, or its callback ends. */
 let collections: FinalizationRegistry<undefined>
@@ -44,6 +52,7 @@ export function attach(kid: KidProcess): KidFeature {
   let reachedLimit: number | undefined
   let sampler: HeapSampler | undefined
   let maxReserve: number | undefined
+  let nextReadingAt = 0
   // V8 calls only the newest callback. One that the app adds wins, and so must an earlier one.
   let isReserveDue = !hasOtherHeapCallback(`${nodeOptions} ${execArgv}`) && watchHeapLimit()
 
@@ -84,6 +93,7 @@ export function attach(kid: KidProcess): KidFeature {
   const onMajorCollection = ignoreErrors(() => {
     // An app that runs out of heap while it starts must fail to start.
     if (!kid.isUp) return
+    if (reachedLimit === undefined && performance.now() < nextReadingAt) return
     const minLimit = getFlags().oldSpaceBytes ?? minDefaultOldSpaceBytes
     if (isReserveDue) {
       reserveHeap(minReserveBytes, onLimitReached)
@@ -94,6 +104,7 @@ export function attach(kid: KidProcess): KidFeature {
     const minHighBytes = heapShareToReport * minLimit
     if (sampler === undefined && process.memoryUsage().heapUsed < minHighBytes) return
     const reading = readHeap()
+    if (isHeapTight(reading)) nextReadingAt = performance.now() + tightReadingIntervalMs
     fitReserveToMemory(reading.limit - reading.used)
     sampler?.recordGarbageCollection(reading.used)
     if (reading.used >= heapShareToReport * reading.limit) send(reading)
@@ -117,11 +128,20 @@ export function attach(kid: KidProcess): KidFeature {
  * minor one, and costs milliseconds at the start. This misses a collection now and then.
  */
 function observeMajorCollections(callback: () => void): void {
+  const sentinels: object[] = []
+  const dropSentinel = () => {
+    // In batches, because registering allocates in the old space.
+    if (sentinels.length === 0) {
+      sentinels.push(...Array.from({ length: sentinelsPerBatch }, () => ({})))
+      for (const sentinel of sentinels) collections.register(sentinel, undefined)
+    }
+    sentinels.pop()
+  }
   collections = new FinalizationRegistry(() => {
-    collections.register({}, undefined)
+    dropSentinel()
     callback()
   })
-  collections.register({}, undefined)
+  dropSentinel()
 }
 
 /** Includes new large objects, because one of them may be what has reached the limit. */
