@@ -24,7 +24,7 @@ import {
 } from './kid/heap-limit.js'
 import { HeapSampler } from './kid/heap-sampler.js'
 import { hasOtherHeapCallback } from './kid/other-heap-callbacks.js'
-import { isHeapTight } from './leaks/rules.js'
+import { isTightAndLevel } from './leaks/rules.js'
 import {
   type HeapMessage,
   type HeapReading,
@@ -33,11 +33,6 @@ import {
   splitMessage,
 } from './protocol.js'
 
-/**
- * Near its limit, V8 starts a major collection as soon as anything is allocated in the old space,
- * as a reading does. If that collection got a reading too, they would never end, and V8 would abort.
- */
-const tightReadingIntervalMs = 1_000
 const sentinelsPerBatch = 32
 
 /** Must stay reachable, or its callback ends. */
@@ -52,7 +47,7 @@ export function attach(kid: KidProcess): KidFeature {
   let reachedLimit: number | undefined
   let sampler: HeapSampler | undefined
   let maxReserve: number | undefined
-  let nextReadingAt = 0
+  let reportedBytes = 0
   // V8 calls only the newest callback. One that the app adds wins, and so must an earlier one.
   let isReserveDue = !hasOtherHeapCallback(`${nodeOptions} ${execArgv}`) && watchHeapLimit()
 
@@ -93,7 +88,6 @@ export function attach(kid: KidProcess): KidFeature {
   const onMajorCollection = ignoreErrors(() => {
     // An app that runs out of heap while it starts must fail to start.
     if (!kid.isUp) return
-    if (reachedLimit === undefined && performance.now() < nextReadingAt) return
     const minLimit = getFlags().oldSpaceBytes ?? minDefaultOldSpaceBytes
     if (isReserveDue) {
       reserveHeap(minReserveBytes, onLimitReached)
@@ -104,9 +98,12 @@ export function attach(kid: KidProcess): KidFeature {
     const minHighBytes = heapShareToReport * minLimit
     if (sampler === undefined && process.memoryUsage().heapUsed < minHighBytes) return
     const reading = readHeap()
-    if (isHeapTight(reading)) nextReadingAt = performance.now() + tightReadingIntervalMs
-    fitReserveToMemory(reading.limit - reading.used)
     sampler?.recordGarbageCollection(reading.used)
+    // Near its limit, V8 starts a major collection as soon as anything is allocated in the old
+    // space, as a report does. Reporting that one too would go on until V8 gives up.
+    if (isTightAndLevel(reading, reportedBytes)) return
+    reportedBytes = reading.used
+    fitReserveToMemory(reading.limit - reading.used)
     if (reading.used >= heapShareToReport * reading.limit) send(reading)
   })
 
