@@ -33,6 +33,7 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
     /^proxy keep-alive: the default is longer for a local proxy/,
     /^proxy keep-alive: Fastify's default stays, with a warning behind a proxy/,
     /^proxy keep-alive: an idle socket has no timeout/,
+    /^proxy keep-alive: (a refused upload is closed|idle connections give way)/,
   ],
   'the length of a send queue': [
     /^reload: a raw connection is not quiet while the kernel holds its output/,
