@@ -6,6 +6,7 @@ import { Connection } from '../../support/clients/http.js'
 import { rawGet } from '../../support/clients/raw-http.js'
 import { Client, connectTo, resolveEndpoint, type Target } from '../../support/clients/tcp.js'
 import { http1Ways, startInWay } from '../../support/harness/http1-ways.js'
+import { posixSkipReason } from '../../support/harness/posix-only.js'
 import { letTimePass, withTimeout } from '../../support/harness/processes.js'
 import { httpApp } from '../../support/harness/server-helpers.js'
 import { fixture, type ServerOptions, withServer } from '../../support/harness/test-server.js'
@@ -94,7 +95,9 @@ withServer(
 
 const limitsUploads = fixture('listening/limits-uploads.cjs')
 
-test('proxy keep-alive: a refused upload is closed as under node, and other connections stay', async (t) => {
+const refusedUploadTitle =
+  'proxy keep-alive: a refused upload is closed as under node, and other connections stay'
+test(refusedUploadTitle, { skip: posixSkipReason(refusedUploadTitle) }, async (t) => {
   const checkWay = async (way: (typeof http1Ways)[number]) => {
     const { run, endpoint } = await startInWay(t, way, limitsUploads)
     const upload = async (path: string) => {
@@ -119,7 +122,9 @@ test('proxy keep-alive: a refused upload is closed as under node, and other conn
   await Promise.all(http1Ways.map(checkWay))
 })
 
-test('proxy keep-alive: idle connections give way at maxConnections, which stays a limit', async (t) => {
+const giveWayTitle =
+  'proxy keep-alive: idle connections give way at maxConnections, which stays a limit'
+test(giveWayTitle, { skip: posixSkipReason(giveWayTitle) }, async (t) => {
   const checkWay = async (way: (typeof http1Ways)[number]) => {
     const { run, endpoint } = await startInWay(t, way, limitsUploads)
     const connectMany = async (length: number) => {
