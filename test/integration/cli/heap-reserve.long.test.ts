@@ -90,6 +90,6 @@ test('heap readings: those of an idle heap near its limit do not keep V8 collect
   const { stdout } = await promisify(execFile)(process.execPath, args)
   const { majorCount, hasReported } = JSON.parse(stdout)
   t.ok(hasReported)
-  // The first report starts one or two. If each got a report, there would be dozens.
+  // The first reading starts one or two. If each got a reading, there would be dozens.
   t.ok(majorCount <= 6, `${majorCount} major collections in 3 s`)
 })

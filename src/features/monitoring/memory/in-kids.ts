@@ -4,6 +4,7 @@
  * small heap sends nothing and loads no module.
  */
 
+import { performance } from 'node:perf_hooks'
 import { loadBuiltinModule } from '../../../common/builtins.js'
 import type { KidFeature } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
@@ -24,7 +25,7 @@ import {
 } from './kid/heap-limit.js'
 import { HeapSampler } from './kid/heap-sampler.js'
 import { hasOtherHeapCallback } from './kid/other-heap-callbacks.js'
-import { isTightAndLevel } from './leaks/rules.js'
+import { isHeapTight } from './leaks/rules.js'
 import {
   type HeapMessage,
   type HeapReading,
@@ -33,6 +34,11 @@ import {
   splitMessage,
 } from './protocol.js'
 
+/**
+ * Near its limit, any query of the heap's size makes V8 start another major collection. If that one
+ * got a reading too, they would never end, and V8 would abort. A longer pause misses fast leaks.
+ */
+const tightReadingIntervalMs = 250
 const sentinelsPerBatch = 32
 
 /** Must stay reachable, or its callback ends. */
@@ -42,12 +48,14 @@ export function attach(kid: KidProcess): KidFeature {
   // Copied now, because the app may change them for its child processes.
   const nodeOptions = process.env.NODE_OPTIONS ?? ''
   const execArgv = [...process.execArgv]
+  // The app may install a fake clock.
+  const now = performance.now.bind(performance)
   let flags: HeapFlags | undefined
   let initial = 0
   let reachedLimit: number | undefined
   let sampler: HeapSampler | undefined
   let maxReserve: number | undefined
-  let reportedBytes = 0
+  let nextReadingAt = 0
   // V8 calls only the newest callback. One that the app adds wins, and so must an earlier one.
   let isReserveDue = !hasOtherHeapCallback(`${nodeOptions} ${execArgv}`) && watchHeapLimit()
 
@@ -88,6 +96,7 @@ export function attach(kid: KidProcess): KidFeature {
   const onMajorCollection = ignoreErrors(() => {
     // An app that runs out of heap while it starts must fail to start.
     if (!kid.isUp) return
+    if (reachedLimit === undefined && now() < nextReadingAt) return
     const minLimit = getFlags().oldSpaceBytes ?? minDefaultOldSpaceBytes
     if (isReserveDue) {
       reserveHeap(minReserveBytes, onLimitReached)
@@ -98,12 +107,9 @@ export function attach(kid: KidProcess): KidFeature {
     const minHighBytes = heapShareToReport * minLimit
     if (sampler === undefined && process.memoryUsage().heapUsed < minHighBytes) return
     const reading = readHeap()
-    sampler?.recordGarbageCollection(reading.used)
-    // Near its limit, V8 starts a major collection as soon as anything is allocated in the old
-    // space, as a report does. Reporting that one too would go on until V8 gives up.
-    if (isTightAndLevel(reading, reportedBytes)) return
-    reportedBytes = reading.used
+    if (isHeapTight(reading)) nextReadingAt = now() + tightReadingIntervalMs
     fitReserveToMemory(reading.limit - reading.used)
+    sampler?.recordGarbageCollection(reading.used)
     if (reading.used >= heapShareToReport * reading.limit) send(reading)
   })
 

@@ -77,12 +77,6 @@ export function isHeapTight({ used, limit }: HeapReading): boolean {
   return used >= tightHeapShare * limit
 }
 
-/** Whether a tight heap has hardly changed. A leak still makes four such steps per rise. */
-export function isTightAndLevel(reading: HeapReading, earlierBytes: number): boolean {
-  const changeBytes = Math.abs(reading.used - earlierBytes)
-  return isHeapTight(reading) && changeBytes < (minRiseShare / 4) * reading.limit
-}
-
 /** Whether a quarter of the reserve is gone. The rest is for the successor's start and the drain. */
 export function isReserveLow({ used, limit, maxReserve = Infinity }: HeapReading): boolean {
   return used >= limit + Math.min(Math.max(limit / 4, minReserveBytes), maxReserve) / 4

@@ -8,10 +8,7 @@ import {
   readHeapFlags,
 } from '../../../../../src/features/monitoring/memory/kid/heap-limit.js'
 import { listMemoryGrowth } from '../../../../../src/features/monitoring/memory/leaks/describe-growth.js'
-import {
-  isReserveLow,
-  isTightAndLevel,
-} from '../../../../../src/features/monitoring/memory/leaks/rules.js'
+import { isReserveLow } from '../../../../../src/features/monitoring/memory/leaks/rules.js'
 import {
   type HeapProfile,
   MessageJoiner,
@@ -144,15 +141,4 @@ test('isReserveLow: a reserve that memory has capped is low sooner', async (t) =
   const onReserve = { ...reading, used: 110 * mib, limit: 100 * mib }
   t.notOk(isReserveLow(onReserve))
   t.ok(isReserveLow({ ...onReserve, maxReserve: 40 * mib }))
-})
-
-test('isTightAndLevel: holds only above 75 % of the limit, for a change below 0.5 %', async (t) => {
-  for (const { earlier, used, expected } of [
-    { earlier: 800, used: 800, expected: true },
-    { earlier: 800, used: 804, expected: true },
-    { earlier: 800, used: 805, expected: false },
-    { earlier: 800, used: 795, expected: false },
-    { earlier: 700, used: 700, expected: false },
-  ])
-    t.equal(isTightAndLevel({ ...reading, used, limit: 1_000 }, earlier), expected, `${used}`)
 })
