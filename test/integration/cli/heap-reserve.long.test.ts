@@ -1,4 +1,4 @@
-/** The kid's side of `leakGuard` leaves an app no worse off than under plain `node`. */
+/** The kid's side of `leakGuard`: its heap reserve, and the cost of its readings. */
 
 import { execFile } from 'node:child_process'
 import { copyFileSync, readdirSync, writeFileSync } from 'node:fs'
