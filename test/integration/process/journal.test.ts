@@ -43,17 +43,19 @@ for (const [name, options, usesJournal] of [
       let roundCount = 0
       served.server.on('round', () => roundCount++)
       // More than one ring of records.
-      const batchCount = 80
+      const batchCount = 160
       const startedAt = performance.now()
       const answers: string[] = []
       for (let batch = 0; batch < batchCount; batch++) {
-        const results = await Promise.all(connections.map((connection) => connection.request()))
+        // They take turns, because the pipe omits a pause between two requests if it is short.
+        const active = connections.filter((_, index) => index % 2 === batch % 2)
+        const results = await Promise.all(active.map((connection) => connection.request()))
         answers.push(...results.map(({ status, text }) => `${status} ${text}`))
       }
-      t.strictSame(answers, new Array(4 * batchCount).fill(`200 ${pid}`))
+      t.strictSame(answers, new Array(2 * batchCount).fill(`200 ${pid}`))
       // The parent has a few rounds of its own each second.
       const otherRounds = (5 * (performance.now() - startedAt)) / 1_000
-      if (usesJournal) t.ok(roundCount - otherRounds < batchCount / 4, `${roundCount} rounds`)
+      if (usesJournal) t.ok(roundCount - otherRounds < batchCount / 8, `${roundCount} rounds`)
       else t.ok(roundCount > batchCount / 4, `${roundCount} rounds`)
 
       const results = await startHeldRequests(connections.slice(1))
