@@ -148,6 +148,7 @@ export const logEvents = [
   'memory.max_rss_reached',
   'memory.max_rss_backoff',
   'memory.heap_rising',
+  'memory.reserve_used',
   'memory.running_out',
   'memory.leak_guard_backoff',
   'memory.replacement_blocked',

@@ -3,7 +3,7 @@
  * and names what it has leaked.
  *
  * Nothing is predicted. A kid runs out if it is past a fixed mark and still rising, or if V8 would
- * have aborted it. Its reserve then gives it the time to be sampled and drained.
+ * have aborted it with a full heap. Its reserve then gives it the time to be sampled and drained.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
@@ -28,6 +28,7 @@ import type { HeapProfile, HeapReading } from '../protocol.js'
 import { describeMemoryGrowth, listMemoryGrowth } from './describe-growth.js'
 import {
   estimateSuccessorBytes,
+  hasRoomOnReserve,
   heapGrowthBytes,
   highMemoryShare,
   isFillingAvailableMemory,
@@ -82,7 +83,7 @@ export class LeakGuard {
       if (kid === undefined) return
       this.#kids.delete(event.kid)
       kid.profiler.close()
-      this.#finishDiagnosis(parent, kid, undefined)
+      if (!kid.isStayingOnReserve) this.#finishDiagnosis(parent, kid, undefined)
     }
   }
 
@@ -168,7 +169,8 @@ export class LeakGuard {
     }
     const verdict = kid.heapTrend.recordReading(reading, now)
     const isPastMark = verdict === 'pastMark' && !isOnlyKid(parent) && isReplaceable(parent, kid)
-    if (reading.isOnReserve || (isPastMark && !this.#isExemptByBackoff(kid))) {
+    const isPastLimit = reading.isOnReserve && !kid.isStayingOnReserve
+    if (isPastLimit || (isPastMark && !this.#isExemptByBackoff(kid))) {
       kid.diagnosis = { reading, profileTimes: profileDelaysMs.map((ms) => now + ms) }
       kid.profiler.acquire('limit')
     } else if (verdict === 'suspect') kid.sampleGrowth(now)
@@ -193,22 +195,35 @@ export class LeakGuard {
   /** Takes the next profile if it is due, or the last one if the reserve leaves no more time. */
   #continueDiagnosis(parent: ParentView, kid: WatchedKid, now: number): void {
     const { diagnosis, lastReading } = kid
-    if (diagnosis?.profileTimes[0] === undefined) return
-    const isUrgent = lastReading !== undefined && isReserveLow(lastReading)
+    if (diagnosis?.profileTimes[0] === undefined || lastReading === undefined) return
+    const isUrgent = kid.hasHadRoomOnReserve ? !kid.isStayingOnReserve : isReserveLow(lastReading)
     if (!isUrgent && now < diagnosis.profileTimes[0]) return
     diagnosis.profileTimes.splice(0, isUrgent ? diagnosis.profileTimes.length : 1)
     kid.profiler.requestProfile((profile) => {
       const isNamed = profile && isGrowth(heapGrowthBytes(profile), diagnosis.reading.limit)
-      if (isNamed || diagnosis.profileTimes.length === 0)
-        this.#finishDiagnosis(parent, kid, profile)
+      const isLast = diagnosis.profileTimes.length === 0
+      const hasRoom = profile ? hasRoomOnReserve(profile.reading) : kid.isStayingOnReserve
+      if (hasRoom && profile) this.#keepOnReserve(kid, profile.reading)
+      if (hasRoom && isLast) kid.endDiagnosis()
+      if (!hasRoom && (isNamed || isLast)) this.#finishDiagnosis(parent, kid, profile)
     })
+  }
+
+  #keepOnReserve(kid: WatchedKid, reading: HeapReading): void {
+    if (kid.hasHadRoomOnReserve) return
+    kid.hasHadRoomOnReserve = true
+    // If it does leak, its next reading may leave no time to collect samples.
+    kid.profiler.acquire('reserve')
+    this.#server.log.warn(
+      { event: 'memory.reserve_used', kid: kid.number },
+      `kid ${kid.number} has needed its heap reserve (${describeUsage(reading)} in use): unless the app leaks, raise --max-old-space-size`,
+    )
   }
 
   #finishDiagnosis(parent: ParentView, kid: WatchedKid, profile: HeapProfile | undefined): void {
     if (kid.diagnosis === undefined) return
     const { reading } = kid.diagnosis
-    kid.diagnosis = undefined
-    kid.profiler.release('limit')
+    kid.endDiagnosis()
     this.#confirmLeak(kid, 'heap', reading, profile)
     // Under node it would have crashed by now, so a new kid is no loss.
     if (!reading.isOnReserve) this.#recordReplacement(kid, 'heap')

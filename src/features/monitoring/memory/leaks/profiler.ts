@@ -10,7 +10,7 @@ const profileTimeoutMs = 15_000
 type ProfileCallback = (profile: HeapProfile | undefined) => void
 
 /** Why a kid is sampled. Each call of `ctl leaks` is a symbol. */
-type ProfilerUser = 'growth' | 'limit' | symbol
+type ProfilerUser = 'growth' | 'limit' | 'reserve' | symbol
 
 export class RemoteProfiler {
   readonly #send: (command: HeapCommand) => void

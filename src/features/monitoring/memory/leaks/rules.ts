@@ -77,9 +77,24 @@ export function isHeapTight({ used, limit }: HeapReading): boolean {
   return used >= tightHeapShare * limit
 }
 
+/**
+ * Whether a kid on its reserve can stay: its heap is not tight with a quarter more, and memory was
+ * plentiful. V8 may give up at 80 %, where the kid's own few megabytes can make the difference.
+ */
+export function hasRoomOnReserve(reading: HeapReading): boolean {
+  const { used, limit, isOnReserve = false, maxReserve = Infinity } = reading
+  return (
+    isOnReserve && maxReserve >= fullReserveBytes(limit) && used < tightHeapShare * 1.25 * limit
+  )
+}
+
 /** Whether a quarter of the reserve is gone. The rest is for the successor's start and the drain. */
 export function isReserveLow({ used, limit, maxReserve = Infinity }: HeapReading): boolean {
-  return used >= limit + Math.min(Math.max(limit / 4, minReserveBytes), maxReserve) / 4
+  return used >= limit + Math.min(fullReserveBytes(limit), maxReserve) / 4
+}
+
+function fullReserveBytes(limit: number): number {
+  return Math.max(limit / 4, minReserveBytes)
 }
 
 /**

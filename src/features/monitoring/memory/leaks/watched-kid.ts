@@ -3,7 +3,7 @@
 import type { HeapCommand } from '../../../../protocol/commands.js'
 import { type HeapReading, MessageJoiner } from '../protocol.js'
 import { RemoteProfiler } from './profiler.js'
-import { HeapTrend, isHeapTight, PeakTracker } from './rules.js'
+import { HeapTrend, hasRoomOnReserve, isHeapTight, PeakTracker } from './rules.js'
 
 /** Sampling ends if a kid has not grown for as long as it had lived before, but at least this. */
 const minSamplingMs = 60_000
@@ -26,6 +26,8 @@ export class WatchedKid {
   diagnosis: Diagnosis | undefined
   /** Set once the kid is running out and the log has said so. It waits for its replacement. */
   confirmedLeak: { readonly resource: 'heap' | 'memory'; readonly reason: string } | undefined
+  /** A profile has found room on its reserve. */
+  hasHadRoomOnReserve = false
   recycleAttempts = 0
   /** The kid was past a mark, and only the backoff has kept it. */
   wasExemptByBackoff = false
@@ -46,6 +48,11 @@ export class WatchedKid {
     return this.lastReading !== undefined && isHeapTight(this.lastReading)
   }
 
+  get isStayingOnReserve(): boolean {
+    const { hasHadRoomOnReserve, lastReading } = this
+    return hasHadRoomOnReserve && lastReading !== undefined && hasRoomOnReserve(lastReading)
+  }
+
   /** Records the kid's resident memory against one of two limits. Returns whether it has risen. */
   recordResidentBytes(kind: 'memory' | 'maxRss', bytes: number, limit: number): boolean {
     this.#peaks[kind] ??= new PeakTracker(this.initialBytes ?? bytes)
@@ -55,6 +62,11 @@ export class WatchedKid {
   /** Samples a kid that grows and may well be healthy, unless that could harm it. */
   sampleGrowth(now: number): void {
     if (!this.isHeapTight) this.profiler.acquire('growth', this.samplingEnd(now))
+  }
+
+  endDiagnosis(): void {
+    this.diagnosis = undefined
+    this.profiler.release('limit')
   }
 
   /** When sampling ends if the kid does not grow any more. */

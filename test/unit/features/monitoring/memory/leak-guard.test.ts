@@ -59,8 +59,20 @@ function setUp(
   const send = (kid: number, message: HeapMessage) => {
     for (const text of splitMessage(message)) emit(scenario.receiveLine(kid, `heap ${text}`))
   }
-  const reading = (usedMb: number, isOnReserve = false) =>
-    ({ type: 'reading', used: usedMb * mb, limit: 100 * mb, isOnReserve }) as const
+  /** The kids on their reserve, each with the limit that free memory has set for it. */
+  const maxReserves = new Map<number, number>()
+  const reading = (kid: number, usedMb: number) =>
+    ({
+      type: 'reading',
+      used: usedMb * mb,
+      limit: 100 * mb,
+      isOnReserve: maxReserves.has(kid),
+      maxReserve: maxReserves.get(kid),
+    }) as const
+  const readOnReserve = (kid: number, usedMb = 97, maxReserveMb = 500) => {
+    maxReserves.set(kid, maxReserveMb * mb)
+    send(kid, reading(kid, usedMb))
+  }
   const tick = (ms = 1_000) => {
     clock.advance(ms)
     feature.onTick?.()
@@ -73,7 +85,7 @@ function setUp(
     const sites = [{ bytes: heap, frame: 'leak (/app.js:4:1)' }]
     send(kid, {
       type: 'profile',
-      reading: reading(usedMb),
+      reading: reading(kid, usedMb),
       durationMs: 5_000,
       heap,
       buffers,
@@ -93,18 +105,18 @@ function setUp(
     grow(kid: number, readingsMb: readonly number[], intervalMs = 20_000) {
       for (const usedMb of readingsMb) {
         tick(intervalMs)
-        send(kid, reading(usedMb))
+        send(kid, reading(kid, usedMb))
         answer(kid, usedMb, 35)
       }
       tick()
       answer(kid, 0, 35)
     },
-    readOnReserve: (kid: number, usedMb = 85) => send(kid, reading(usedMb, true)),
+    readOnReserve,
     /** V8 would have aborted the kid, and its first profile finds a leak of 35 MB. */
     runOut(kid: number) {
-      send(kid, reading(85, true))
+      readOnReserve(kid)
       tick()
-      answer(kid, 85, 35)
+      answer(kid, 97, 35)
     },
     exit: (kid: number) => emit(scenario.reap(kid)),
     marked: () =>
@@ -145,7 +157,7 @@ for (const [title, kids, readings, intervalMs, isReplaced] of [
 const growth = 'allocated in the last 5 s and still alive: 35 MB from leak (/app.js:4:1)'
 const rising = (usedMb: number) =>
   `warn: the heap of kid 1 keeps rising (${usedMb} MB of 100 MB in use); `
-const runningOut = 'warn: kid 1 is running out of heap (85 MB of 100 MB in use); '
+const runningOut = 'warn: kid 1 is running out of heap (97 MB of 100 MB in use); '
 const unsampled = 'it was not sampled: see preforkd ctl leaks 1'
 
 for (const [title, readings, intervalMs, isSampled, lines] of [
@@ -188,7 +200,7 @@ test('leakGuard: a slow leak on its reserve is sampled for longer, and then repl
   for (const ms of [1_000, 4_000, 25_000]) {
     t.strictSame(marked(), [])
     tick(ms)
-    answer(1, 85, 1)
+    answer(1, 97, 1)
   }
   t.strictSame(marked(), [1])
 })
@@ -200,6 +212,59 @@ test('leakGuard: a kid whose reserve is low is not sampled any longer', async (t
   answer(1, 140, 0)
   t.strictSame(marked(), [1])
 })
+
+const reserveUsed =
+  'warn: kid 1 has needed its heap reserve (82 MB of 100 MB in use): unless the app leaks, raise --max-old-space-size'
+
+for (const [title, kids, profilesMb, maxReserveMb, isReplaced] of [
+  ['a level heap', 2, [82, 82, 82], 500, false],
+  ['the level heap of the only kid', 1, [82, 82, 82], 500, false],
+  ['a spike', 1, [82, 93, 10], 500, false],
+  ['a leak', 1, [82, 94], 500, true],
+  ['a level heap with a part of its reserve', 1, [82], 127, true],
+] as const) {
+  test(`leakGuard after V8 gave up at 82 %: ${title} is ${isReplaced ? 'replaced' : 'left alone'}`, async (t) => {
+    const { readOnReserve, tick, answer, marked } = setUp(t, kids)
+    readOnReserve(1, 82, maxReserveMb)
+    for (const usedMb of profilesMb) {
+      t.strictSame(marked(), [])
+      tick(30_000)
+      // A cache that renews its entries has live allocations too.
+      answer(1, usedMb, 35)
+    }
+    t.strictSame(marked(), isReplaced ? [1] : [])
+  })
+}
+
+test('leakGuard: a kid that stays on its reserve is not paused again until it leaks', async (t) => {
+  const { readOnReserve, tick, answer, marked, commands, server } = setUp(t, 1)
+  const profiledSeconds: number[] = []
+  for (let second = 1; second <= 100; second++) {
+    readOnReserve(1, 82)
+    tick()
+    if (commands.includes('profile 1')) profiledSeconds.push(second)
+    answer(1, 82, 35)
+  }
+  t.strictSame(profiledSeconds, [1, 5, 30])
+  t.strictSame(commands, ['sample 1'])
+  t.strictSame(server.lines, [reserveUsed])
+  readOnReserve(1)
+  tick(1)
+  answer(1, 97, 35)
+  t.strictSame(server.lines, [reserveUsed, runningOut + growth])
+  t.strictSame(marked(), [1])
+})
+
+for (const ending of ['exits', 'is blocked'])
+  test(`leakGuard: a kid with room on its reserve that ${ending} is not reported as a leak`, async (t) => {
+    const { readOnReserve, tick, answer, exit, server } = setUp(t, 1)
+    readOnReserve(1, 82)
+    tick()
+    answer(1, 82, 35)
+    if (ending === 'exits') exit(1)
+    for (let second = 0; second < 60; second++) tick()
+    t.strictSame(server.lines, [reserveUsed])
+  })
 
 test('leakGuard: a kid that exits before its profile is still reported', async (t) => {
   const { readOnReserve, exit, server } = setUp(t, 1)
