@@ -10,11 +10,12 @@ export interface HeapReading {
   readonly isOnReserve?: boolean
   /** The most that free memory allows for the reserve, if known. */
   readonly maxReserve?: number | undefined
-  /**
-   * Only for a parent of an earlier release: the size of the pages, of the large object space, and
-   * of the heap when the app had loaded.
-   */
+  /** The size of the old generation's pages. */
   readonly committed?: number
+  /**
+   * Only for a parent of an earlier release: the size of the large object space, and of the heap
+   * when the app had loaded.
+   */
   readonly large?: number
   readonly initial?: number
 }
@@ -96,10 +97,11 @@ function isHeapReading({
   limit,
   isOnReserve = false,
   maxReserve = 0,
+  committed = 0,
 }: HeapReading): boolean {
   return (
     type === 'reading' &&
-    [used, limit, maxReserve].every(isSize) &&
+    [used, limit, maxReserve, committed].every(isSize) &&
     typeof isOnReserve === 'boolean'
   )
 }

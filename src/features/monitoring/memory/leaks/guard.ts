@@ -188,7 +188,7 @@ export class LeakGuard {
       )
       kid.profiler.release('growth')
     }
-    if (kid.isHeapTight) report(undefined)
+    if (kid.isHeapTight && !kid.isStayingOnReserve) report(undefined)
     else kid.profiler.requestProfile(report)
   }
 
@@ -203,26 +203,26 @@ export class LeakGuard {
       const isNamed = profile && isGrowth(heapGrowthBytes(profile), diagnosis.reading.limit)
       const isLast = diagnosis.profileTimes.length === 0
       const hasRoom = profile ? hasRoomOnReserve(profile.reading) : kid.isStayingOnReserve
-      if (hasRoom && profile) this.#keepOnReserve(kid, profile.reading)
+      if (hasRoom && profile) this.#keepOnReserve(kid, profile)
       if (hasRoom && isLast) kid.endDiagnosis()
       if (!hasRoom && (isNamed || isLast)) this.#finishDiagnosis(parent, kid, profile)
     })
   }
 
-  #keepOnReserve(kid: WatchedKid, reading: HeapReading): void {
+  #keepOnReserve(kid: WatchedKid, profile: HeapProfile): void {
     if (kid.hasHadRoomOnReserve) return
     kid.hasHadRoomOnReserve = true
     // If it does leak, its next reading may leave no time to collect samples.
     kid.profiler.acquire('reserve')
     this.#server.log.warn(
       { event: 'memory.reserve_used', kid: kid.number },
-      `kid ${kid.number} has needed its heap reserve (${describeUsage(reading)} in use): unless the app leaks, raise --max-old-space-size`,
+      `kid ${kid.number} has needed its heap reserve (${describeUsage(profile.reading)} in use), so raise --max-old-space-size unless it leaks; ${describeMemoryGrowth(profile)}`,
     )
   }
 
   #finishDiagnosis(parent: ParentView, kid: WatchedKid, profile: HeapProfile | undefined): void {
     if (kid.diagnosis === undefined) return
-    const { reading } = kid.diagnosis
+    const { reading } = kid.hasHadRoomOnReserve && profile ? profile : kid.diagnosis
     kid.endDiagnosis()
     this.#confirmLeak(kid, 'heap', reading, profile)
     // Under node it would have crashed by now, so a new kid is no loss.

@@ -82,9 +82,12 @@ export function isHeapTight({ used, limit }: HeapReading): boolean {
  * plentiful. V8 may give up at 80 %, where the kid's own few megabytes can make the difference.
  */
 export function hasRoomOnReserve(reading: HeapReading): boolean {
-  const { used, limit, isOnReserve = false, maxReserve = Infinity } = reading
+  const { used, committed = used, limit, isOnReserve = false, maxReserve = Infinity } = reading
+  // V8's limit applies to whole pages, and large strings can leave a third of each unused.
   return (
-    isOnReserve && maxReserve >= fullReserveBytes(limit) && used < tightHeapShare * 1.25 * limit
+    isOnReserve &&
+    maxReserve >= fullReserveBytes(limit) &&
+    committed < tightHeapShare * 1.25 * limit
   )
 }
 

@@ -61,10 +61,12 @@ function setUp(
   }
   /** The kids on their reserve, each with the limit that free memory has set for it. */
   const maxReserves = new Map<number, number>()
+  const pages = { unusedMb: 0 }
   const reading = (kid: number, usedMb: number) =>
     ({
       type: 'reading',
       used: usedMb * mb,
+      committed: (usedMb + pages.unusedMb) * mb,
       limit: 100 * mb,
       isOnReserve: maxReserves.has(kid),
       maxReserve: maxReserves.get(kid),
@@ -112,6 +114,7 @@ function setUp(
       answer(kid, 0, 35)
     },
     readOnReserve,
+    pages,
     /** V8 would have aborted the kid, and its first profile finds a leak of 35 MB. */
     runOut(kid: number) {
       readOnReserve(kid)
@@ -213,8 +216,7 @@ test('leakGuard: a kid whose reserve is low is not sampled any longer', async (t
   t.strictSame(marked(), [1])
 })
 
-const reserveUsed =
-  'warn: kid 1 has needed its heap reserve (82 MB of 100 MB in use): unless the app leaks, raise --max-old-space-size'
+const reserveUsed = `warn: kid 1 has needed its heap reserve (82 MB of 100 MB in use), so raise --max-old-space-size unless it leaks; ${growth}`
 
 for (const [title, kids, profilesMb, maxReserveMb, isReplaced] of [
   ['a level heap', 2, [82, 82, 82], 500, false],
@@ -235,6 +237,25 @@ for (const [title, kids, profilesMb, maxReserveMb, isReplaced] of [
     t.strictSame(marked(), isReplaced ? [1] : [])
   })
 }
+
+test('leakGuard: a kid whose pages are full is replaced, however little of them is used', async (t) => {
+  const { readOnReserve, pages, tick, answer, marked } = setUp(t, 1)
+  pages.unusedMb = 30
+  readOnReserve(1, 70)
+  tick()
+  answer(1, 70, 35)
+  t.strictSame(marked(), [1])
+})
+
+test('leakGuard: a leak on the reserve is reported with its last size', async (t) => {
+  const { readOnReserve, tick, answer, server } = setUp(t, 1)
+  readOnReserve(1, 80)
+  for (const usedMb of [82, 97]) {
+    tick(4_000)
+    answer(1, usedMb, 35)
+  }
+  t.strictSame(server.lines, [reserveUsed, runningOut + growth])
+})
 
 test('leakGuard: a kid that stays on its reserve is not paused again until it leaks', async (t) => {
   const { readOnReserve, tick, answer, marked, commands, server } = setUp(t, 1)
