@@ -202,7 +202,9 @@ export class LeakGuard {
     kid.profiler.requestProfile((profile) => {
       const isNamed = profile && isGrowth(heapGrowthBytes(profile), diagnosis.reading.limit)
       const isLast = diagnosis.profileTimes.length === 0
-      const hasRoom = profile ? hasRoomOnReserve(profile.reading) : kid.isStayingOnReserve
+      const hasRoom = profile
+        ? hasRoomOnReserve(profile.reading, kid.hasHadRoomOnReserve)
+        : kid.isStayingOnReserve
       if (hasRoom && profile) this.#keepOnReserve(kid, profile)
       if (hasRoom && isLast) kid.endDiagnosis()
       if (!hasRoom && (isNamed || isLast)) this.#finishDiagnosis(parent, kid, profile)

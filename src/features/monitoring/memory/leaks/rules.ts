@@ -13,6 +13,8 @@ const memoryMarks = { pool: 0.9, onlyKid: 0.95 }
 
 /** From 80 %, V8 aborts after four collections in a row that take most of the time. */
 const tightHeapShare = 0.75
+/** Below this share of the old limit, the smallest reserve is enough to make a heap not tight. */
+const reserveHeapMark = 1.25 * tightHeapShare
 
 /** From this share of a cgroup's limit or of `maxRss`, a growing kid is sampled. */
 export const highMemoryShare = 0.5
@@ -78,17 +80,16 @@ export function isHeapTight({ used, limit }: HeapReading): boolean {
 }
 
 /**
- * Whether a kid on its reserve can stay: its heap is not tight with a quarter more, and memory was
- * plentiful. V8 may give up at 80 %, where the kid's own few megabytes can make the difference.
+ * Whether a kid that got its whole reserve can stay. V8 may give up at 80 %, where the kid's own
+ * few megabytes can make the difference.
  */
-export function hasRoomOnReserve(reading: HeapReading): boolean {
-  const { used, committed = used, limit, isOnReserve = false, maxReserve = Infinity } = reading
-  // V8's limit applies to whole pages, and large strings can leave a third of each unused.
-  return (
-    isOnReserve &&
-    maxReserve >= fullReserveBytes(limit) &&
-    committed < tightHeapShare * 1.25 * limit
-  )
+export function hasRoomOnReserve(reading: HeapReading, hasHadRoom: boolean): boolean {
+  const { used, committed = used, limit, isOnReserve, maxReserve = Infinity } = reading
+  const reserve = fullReserveBytes(limit)
+  if (!isOnReserve || maxReserve < reserve) return false
+  // V8's limit counts pages, which large strings fill badly. Later, V8 spreads into the reserve.
+  const maxCommitted = hasHadRoom ? tightHeapShare * (limit + reserve) : reserveHeapMark * limit
+  return used < reserveHeapMark * limit && committed < maxCommitted
 }
 
 /** Whether a quarter of the reserve is gone. The rest is for the successor's start and the drain. */

@@ -50,7 +50,7 @@ export class WatchedKid {
 
   get isStayingOnReserve(): boolean {
     const { hasHadRoomOnReserve, lastReading } = this
-    return hasHadRoomOnReserve && lastReading !== undefined && hasRoomOnReserve(lastReading)
+    return hasHadRoomOnReserve && lastReading !== undefined && hasRoomOnReserve(lastReading, true)
   }
 
   /** Records the kid's resident memory against one of two limits. Returns whether it has risen. */

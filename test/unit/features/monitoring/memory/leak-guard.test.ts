@@ -247,6 +247,18 @@ test('leakGuard: a kid whose pages are full is replaced, however little of them 
   t.strictSame(marked(), [1])
 })
 
+test('leakGuard: the pages of a kid that stays may fill 75 % of the raised limit', async (t) => {
+  const { readOnReserve, pages, tick, answer, marked } = setUp(t, 1)
+  for (const unusedMb of [0, 20, 92, 94]) {
+    t.strictSame(marked(), [])
+    pages.unusedMb = unusedMb
+    readOnReserve(1, 82)
+    tick(4_000)
+    answer(1, 82, 35)
+  }
+  t.strictSame(marked(), [1])
+})
+
 test('leakGuard: a leak on the reserve is reported with its last size', async (t) => {
   const { readOnReserve, tick, answer, server } = setUp(t, 1)
   readOnReserve(1, 80)
