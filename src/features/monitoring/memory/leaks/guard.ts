@@ -216,9 +216,11 @@ export class LeakGuard {
     kid.hasHadRoomOnReserve = true
     // If it does leak, its next reading may leave no time to collect samples.
     kid.profiler.acquire('reserve')
+    // After a spike, the freed pages look like native memory.
+    const growth = describeMemoryGrowth({ ...profile, native: 0 })
     this.#server.log.warn(
       { event: 'memory.reserve_used', kid: kid.number },
-      `kid ${kid.number} has needed its heap reserve (${describeUsage(profile.reading)} in use), so raise --max-old-space-size unless it leaks; ${describeMemoryGrowth(profile)}`,
+      `kid ${kid.number} has needed its heap reserve (${describeUsage(profile.reading)} in use), so raise --max-old-space-size unless it leaks; ${growth}`,
     )
   }
 

@@ -80,7 +80,7 @@ function setUp(
     feature.onTick?.()
   }
   /** Answers the kid's `profile` command, if it has one. */
-  const answer = (kid: number, usedMb: number, heapMb: number, buffersMb = 0) => {
+  const answer = (kid: number, usedMb: number, heapMb: number, buffersMb = 0, nativeMb = 0) => {
     if (!commands.includes(`profile ${kid}`)) return
     commands.splice(commands.indexOf(`profile ${kid}`), 1)
     const [heap, buffers] = [heapMb * mb, buffersMb * mb]
@@ -91,7 +91,7 @@ function setUp(
       durationMs: 5_000,
       heap,
       buffers,
-      native: 0,
+      native: nativeMb * mb,
       sites,
     })
   }
@@ -257,6 +257,14 @@ test('leakGuard: the pages of a kid that stays may fill 75 % of the raised limit
     answer(1, 82, 35)
   }
   t.strictSame(marked(), [1])
+})
+
+test('leakGuard: the line about the reserve does not blame native code', async (t) => {
+  const { readOnReserve, tick, answer, server } = setUp(t, 1)
+  readOnReserve(1, 82)
+  tick()
+  answer(1, 82, 35, 0, 200)
+  t.strictSame(server.lines, [reserveUsed])
 })
 
 test('leakGuard: a leak on the reserve is reported with its last size', async (t) => {
