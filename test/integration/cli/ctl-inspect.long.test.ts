@@ -24,15 +24,19 @@ import { ctlOutput } from './ctl-output.js'
 useRealTimeScale()
 
 const blockingAppArgs = ['--app', fixture('listening/hangs.js'), '--slots', '2']
+/** No stack at all, or a frame of Node.js, of preforkd, or without a file. */
+const lineOutsideApp = /^not running JavaScript|(^|\()(node:|preforkd\/dist\/|:\d)/
 
 test('ctl: stack, profile and heap inspect a kid', async (t) => {
   const path = socketPath(t)
   const longTimeouts = ['--hang-timeout', '5m', '--ready-timeout', '24s']
   const run = await startServer(t, [...blockingAppArgs, '--control', path, ...longTimeouts])
   const control = new ControlClient(path, defaultTimeoutMs)
-  t.match(
-    await ctlOutput(control, 'stack 1'),
-    /^not running JavaScript|\(node:/,
+  // An idle kid may be caught in a timer, or in a callback that follows a garbage collection.
+  const idleLines = (await ctlOutput(control, 'stack 1')).trimEnd().split('\n')
+  t.strictSame(
+    idleLines.filter((line) => !lineOutsideApp.test(line)),
+    [],
     'an idle kid has no app frames',
   )
   const profile = JSON.parse(await ctlOutput(control, 'profile 1'))
