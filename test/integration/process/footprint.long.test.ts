@@ -29,10 +29,10 @@ async function request(run: CliRun, method: string) {
 }
 
 /** Flags for a preload, which runs in the parent and in its kids. */
-function preload(t: Test, source: string): RunOptions {
+function preload(t: Test, source: string, otherFlags: string[] = []): RunOptions {
   const deploy = new DeployDirectory(t)
   deploy.write(source, 'preload.cjs')
-  return { flags: ['--require', deploy.path('preload.cjs')] }
+  return { flags: ['--require', deploy.path('preload.cjs'), ...otherFlags] }
 }
 
 test('a kid of a plain HTTP app loads none of the large built-in modules', async (t) => {
@@ -133,7 +133,9 @@ test("V8's young generation stays small in the parent, but may grow in an app", 
       return spaces.find((space) => space.space_name === 'new_space').space_size / 2 ** 20
     }
     process.on('SIGURG', () => console.error('young: ' + youngMib() + ' MiB'))`
-  const { run, ask } = await serveValue(t, '[youngMib(), typeof gc]', [], preload(t, source))
+  // On Node.js 26, the young generation may exceed its capacity during incremental marking.
+  const options = preload(t, source, ['--no-incremental-marking'])
+  const { run, ask } = await serveValue(t, '[youngMib(), typeof gc]', [], options)
   run.signal('SIGURG')
   await run.waitForOutput(' MiB')
   const parentMib = Number(/young: (\S+)/.exec(run.stderr)?.[1])
