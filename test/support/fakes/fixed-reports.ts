@@ -1,6 +1,5 @@
 /** Reports of a small, healthy server at a fixed time, for tests that change one fact at a time. */
 
-import { completeStatus } from '../../../src/cli/ctl/compat/server-status.js'
 import type { StatusResponse } from '../../../src/cli/ctl/status-response.js'
 import { newCounters } from '../../../src/core/counters.js'
 import type { CanaryReport } from '../../../src/features/admin/report/canary.js'
@@ -87,7 +86,7 @@ export function serverReport(changes: Partial<ServerReport> = {}): ServerReport 
 
 /** The same report, as a command receives it. */
 export function statusResponse(changes: Partial<ServerReport> = {}): StatusResponse {
-  return completeStatus(serverReport(changes))
+  return { options: [], ...serverReport(changes) }
 }
 
 /** A canary of one minute that began ten seconds ago. The old release has had no request. */

@@ -1,7 +1,6 @@
 /** A kid's runtime in a fake world. The test plays the parent, the clients and the protocol. */
 
 import type { Socket } from 'node:net'
-import type { DecodedKidSettings } from '../../../../../src/compat/kid-settings.js'
 import {
   type ConnectionActivity,
   type ConnectionEvents,
@@ -21,7 +20,7 @@ import { PROTOCOL_FEATURES } from '../../../../../src/protocol/limits.js'
 import { type FakeClient, FakeWorld } from './fake-world.js'
 
 export type TestKidOptions = {
-  [Name in keyof DecodedKidSettings]?: DecodedKidSettings[Name] | undefined
+  [Name in keyof KidSettings]?: KidSettings[Name] | undefined
 } & {
   readonly features?: readonly string[]
   readonly isUnbounded?: boolean
