@@ -2,7 +2,6 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { completeStatus } from '../../../src/cli/ctl/compat/server-status.js'
 import { formatServerStatus } from '../../../src/cli/ctl/format-reports.js'
 import type { EventLoopReport } from '../../../src/parent/reporting/feature-stats.js'
 import { ask as askAdmin, pollUntil } from '../../support/clients/admin.js'
@@ -36,7 +35,7 @@ withServer(
     t.ok(utilization > 0 && utilization <= 1, `utilization ${utilization}`)
     t.ok(busy < Date.now() - report.kids[0].bornAt, `busy for ${busy} ms`)
     t.match(
-      formatServerStatus(completeStatus(report)),
+      formatServerStatus(report),
       /^event loop {2}kid 1: utilization \d+%, delay [\d.]+ m?s$/m,
     )
     const { text } = await askAdmin(controlPath, '/metrics')

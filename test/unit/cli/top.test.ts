@@ -1,7 +1,6 @@
 /** The screen of `preforkd top`: what each key does, and that it fits every terminal size. */
 
 import t from 'tap'
-import { completeStatus } from '../../../src/cli/ctl/compat/server-status.js'
 import { formatKidDetails } from '../../../src/cli/ctl/format-reports.js'
 import { drawSparkline } from '../../../src/cli/ctl/top-header.js'
 import { renderScreen, type ScreenData } from '../../../src/cli/ctl/top-screen.js'
@@ -63,7 +62,7 @@ t.test('top: with 400 kids in trouble, the key figures fit on a small screen', a
   const now = Date.now()
   const fakeServer = new FakeServer({ scene: 'trouble', kids: 400, requests: true })
   const scene = {
-    report: completeStatus(fakeServer.status(now)),
+    report: fakeServer.status(now),
     samples: fakeServer.samples(now),
     events: [],
   }
@@ -95,7 +94,7 @@ t.test('top: with 400 kids in trouble, the key figures fit on a small screen', a
   const calmServer = new FakeServer({ scene: 'busy', kids: 4 })
   const report = {
     ...scene,
-    report: completeStatus(calmServer.status(now)),
+    report: calmServer.status(now),
     samples: calmServer.samples(now),
   }
   const lines = renderScreen(report, initialView, { columns: 80, rows: 24, hasColors: true })
@@ -187,7 +186,7 @@ t.test('top: the main problem is in the first line', async (t) => {
   ] as const) {
     const fakeServer = new FakeServer({ scene, kids: 8, requests: true })
     const shownData = {
-      report: completeStatus(fakeServer.status(now)),
+      report: fakeServer.status(now),
       samples: fakeServer.samples(now),
       events: [],
     }

@@ -42,7 +42,6 @@ const computedDefaults: Partial<Options> = {
   env: {},
   hooks: {},
   given: ['handler'],
-  keepAliveGiven: false,
 }
 const optionsWithoutDefault: readonly OptionName[] = [
   ...(['reloadStep', 'maxOrders', 'overloadReply', 'firstByteTimeout', 'headersTimeout'] as const),

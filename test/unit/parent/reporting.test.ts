@@ -23,12 +23,9 @@ test('Reporter: a listener that throws is logged, and the others still get the e
     throw new Error('oops')
   })
   emitter.on('idle', (event) => received.push(event))
-  for (const kid of [1, 2]) reporter.emit('idle', { type: 'up', kid })
+  for (const kid of [1, 2]) reporter.emit('idle', { kid })
   reporter.write(['warn', { event: 'kid.blocked', kid: 2 }, 'a line'])
-  t.strictSame(received, [
-    { type: 'up', kid: 1 },
-    { type: 'up', kid: 2 },
-  ])
+  t.strictSame(received, [{ kid: 1 }, { kid: 2 }])
   t.has(records, [
     {
       level: 50,

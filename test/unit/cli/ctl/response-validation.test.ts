@@ -2,10 +2,10 @@
 
 import type { ServerResponse } from 'node:http'
 import { test } from 'tap'
-import { completeStatus } from '../../../../src/cli/ctl/compat/server-status.js'
 import { formatDrainCuts } from '../../../../src/cli/ctl/drain-cuts.js'
 import * as texts from '../../../../src/cli/ctl/format-reports.js'
 import { isValidResponse, parseResponseBody } from '../../../../src/cli/ctl/response-validation.js'
+import type { StatusResponse } from '../../../../src/cli/ctl/status-response.js'
 import { renderScreen } from '../../../../src/cli/ctl/top-screen.js'
 import { initialView } from '../../../../src/cli/ctl/top-view.js'
 import { isOtherProject } from '../../../../src/cli/project-match.js'
@@ -53,14 +53,13 @@ const members = [
 
 function renderTop(data: object): string {
   const screen = { columns: 200, rows: 30, hasColors: false }
-  const all = { report: completeStatus(serverReport()), samples: [], events: [], ...data }
+  const all = { report: { ...serverReport(), options: [] }, samples: [], events: [], ...data }
   return renderScreen(all, initialView, screen).join('\n')
 }
 
-const printTop = (answer: never) => renderTop({ report: completeStatus(answer) })
+const printTop = (answer: never) => renderTop({ report: answer })
 
-function printStatus(answer: never): string {
-  const report = completeStatus(answer)
+function printStatus(report: StatusResponse): string {
   isOtherProject(project, report.projects)
   return texts.formatServerStatus(report) + texts.formatServerList([report])
 }

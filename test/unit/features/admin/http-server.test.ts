@@ -5,7 +5,6 @@ import { connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
-import { Desk } from '../../../../src/compat/admin-stub.js'
 import type { AdminClient } from '../../../../src/features/admin/acceptor.js'
 import { AdminHttpServer } from '../../../../src/features/admin/http-server.js'
 import type { AdminRequest, Routes } from '../../../../src/features/admin/route.js'
@@ -114,9 +113,4 @@ test('AdminHttpServer: closes the connection after an unread body, and after end
   t.match(response, /Connection: close.*"active":true/s)
   await waitUntil(() => !clients[0]?.hasActiveRequest, 'the end of the request')
   t.ok(clients[0]?.lastProgressAt, 'a response counts as progress')
-})
-
-test('admin stub for 0.1.0 parents: answers every request with 503 and the advice to upgrade', async (t) => {
-  const send = await listen(t, (socket) => new Desk().serve({ socket }))
-  t.match(await send('GET / HTTP/1.0\r\n\r\n'), /^HTTP\/1.1 503 .*upgrade it \(USR2\)/s)
 })

@@ -399,10 +399,6 @@ test('quick stop: drops all connections, and runs only teardown and the exit hoo
   kid.child.kill('SIGQUIT')
   const dropped = ['quit', 'quit', 'destroy 1', 'destroy 2', 'destroy 3']
   t.strictSame((await kid.exit()).lines, ['kill 0 SIGINT', 'abort', ...dropped, ...quickShutdown])
-
-  const oldKid = await startKid(t, { script: watchStop, settings: { sharesGroup: true } })
-  oldKid.child.kill('SIGQUIT')
-  t.strictSame((await oldKid.exit()).lines, ['abort', ...quickShutdown], "not the parent's group")
 })
 
 test('quick stop: does not wait for a teardown that hangs', async (t) => {

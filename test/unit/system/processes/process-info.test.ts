@@ -5,13 +5,11 @@ import { once } from 'node:events'
 import t from 'tap'
 import { childPids, listPids } from '../../../../src/system/processes/proc.js'
 import {
-  hasFlock,
   readCommandLine,
   readInitialVariable,
   readProcessTitle,
   readSocketInodes,
 } from '../../../../src/system/processes/process-info.js'
-import { fakeFiles } from '../fakes.js'
 
 const skip = process.platform !== 'linux' && 'requires /proc'
 
@@ -44,11 +42,3 @@ t.test(
     t.throws(() => readCommandLine(pid), { code: 'ENOENT' })
   },
 )
-
-t.test('hasFlock: finds the lock after a descriptor that has just been closed', async (t) => {
-  fakeFiles(t, {
-    '/proc/7/fdinfo': ['100', '20'],
-    '/proc/7/fdinfo/20': 'flags:\t02\nlock:\t1: FLOCK  ADVISORY  WRITE 7 08:01:42 0 EOF\n',
-  })
-  t.strictSame([hasFlock(7, 42n), hasFlock(7, 43n), hasFlock(8, 42n)], [true, false, false])
-})

@@ -1,4 +1,4 @@
-/** What a kid records in the file that its parent has passed, including an older parent's. */
+/** What a kid records in the file that its parent has passed. */
 
 import { fstatSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer, type ServerResponse } from 'node:http'
@@ -6,8 +6,6 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import {
   entryFileSize,
-  entrySizeBytes,
-  eventLoopRecordEnd,
   readEntry,
 } from '../../../../../src/features/monitoring/scoreboard/entry.js'
 import { attach } from '../../../../../src/features/monitoring/scoreboard/in-kids.js'
@@ -24,9 +22,9 @@ import { shortTempDirectory } from '../../../../support/harness/addresses.js'
 import { createFakeSlot } from '../../../kid/runtime/fake-slot.js'
 
 /** Attaches the feature, and takes what it has registered out of this process's globals. */
-function startKid(t: Test, protocol: string, fileSize = entryFileSize, slowAfter?: number) {
+function startKid(t: Test, protocol: string, slowAfter?: number) {
   const path = join(shortTempDirectory(t), 'entry')
-  writeFileSync(path, Buffer.alloc(fileSize))
+  writeFileSync(path, Buffer.alloc(entryFileSize))
   const cardFd = openSync(path, 'r+')
   const settings = { cardFd, slowAfter, serves: { kind: 'handler', protocol } }
   const [serverCount, requestCount] = [serverHooks.length, requestObservers.length]
@@ -54,7 +52,7 @@ function startRequest(statusCode: number, url = '/a') {
 }
 
 test('scoreboard in a kid: an SCGI kid records from the start, but not its warm-up', async (t) => {
-  const { feature, read } = startKid(t, 'scgi', entrySizeBytes)
+  const { feature, read } = startKid(t, 'scgi')
   t.strictSame(read()?.countsByStatusClass, [0, 0, 0, 0, 0])
   const request = startRequest(404)
   t.has(read()?.running, [{ text: 'GET /a' }])
@@ -65,7 +63,7 @@ test('scoreboard in a kid: an SCGI kid records from the start, but not its warm-
 })
 
 test('scoreboard in a kid: an HTTP kid records once it has an HTTP server', async (t) => {
-  const { onServer, read } = startKid(t, 'http', entryFileSize, 1_000)
+  const { onServer, read } = startKid(t, 'http', 1_000)
   const server = createServer()
   onServer?.(server, false)
   t.equal(read(), undefined)
@@ -74,17 +72,8 @@ test('scoreboard in a kid: an HTTP kid records once it has an HTTP server', asyn
   t.has(read()?.running, [{ text: 'GET /a', queuedMs: 7 }])
 })
 
-test('scoreboard in a kid: a TCP kid records no requests, and an empty file disables recording', async (t) => {
+test('scoreboard in a kid: a TCP kid records no requests', async (t) => {
   t.strictSame([startKid(t, 'tcp').onServer, startRequest(200)], [undefined, undefined])
-  t.equal(startKid(t, 'http', 0).feature, undefined)
-})
-
-test("scoreboard in a kid: records requests in an older parent's shorter file", async (t) => {
-  const { read, path } = startKid(t, 'scgi', eventLoopRecordEnd)
-  for (const status of [200, 500, 500, 503, 999]) startRequest(status)?.end(499)
-  t.strictSame(read()?.countsByStatusClass, [0, 1, 0, 0, 4])
-  const fields = [123, 124, 126].map((index) => readFileSync(path).readDoubleLE(8 * index))
-  t.strictSame(fields, [2, 1, 0b1100], 'that parent judges a reload by these')
 })
 
 test('scoreboard in a kid: a request that ends leaves both records, and the others stay', async (t) => {

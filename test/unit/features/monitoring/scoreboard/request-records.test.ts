@@ -120,11 +120,6 @@ t.test('FailedAndSlowRequests: memory is bounded, however many paths fail', asyn
   t.ok(readRecords().slow.length <= 50)
 })
 
-t.test("EntryWriter: works with an older parent's shorter entry", async (t) => {
-  const { serve } = newKid(4_096)
-  t.doesNotThrow(() => serve('/', 500))
-})
-
 t.test('normalizePath: replaces ids with *', async (t) => {
   for (const [text, path] of [
     ['GET /', 'GET /'],

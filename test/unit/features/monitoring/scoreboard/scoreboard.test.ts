@@ -4,7 +4,6 @@ import { fstatSync, writeSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import type { ReportedEffect } from '../../../../../src/core/events.js'
 import {
-  entryFieldIndex,
   entrySizeBytes,
   recordsRequests,
 } from '../../../../../src/features/monitoring/scoreboard/entry.js'
@@ -90,9 +89,6 @@ test('Scoreboard: warm-up requests never enter the totals', async (t) => {
 test("Scoreboard: a request's times do not depend on when the system's time was set", async (t) => {
   const { clock, scoreboard, spawn } = setUp(t)
   const [{ fd }, kid] = [spawn(1), new KidEntry()]
-  // The parent, the kid and the fake clock have each seen another time of day.
-  const fields = new Float64Array(kid.memory)
-  fields[entryFieldIndex.epoch] = performance.timeOrigin - 60_000
   kid.writer.beginRequest(clock.now - 300, 'GET', '/open', undefined)
   publish(fd, kid.respond(500, { ended: clock.now - 200 }))
   t.equal(scoreboard.readEntry(1)?.lastEndedAt, performance.timeOrigin + clock.now - 200)
@@ -101,11 +97,6 @@ test("Scoreboard: a request's times do not depend on when the system's time was 
   const [failed] = scoreboard.failedAndSlowRequests.records.failed
   const ageOf = (time = 0) => Math.round((Date.now() - time) / 10) * 10
   t.strictSame([ageOf(task?.startedAt), ageOf(failed?.at)], [300, 200])
-
-  fields[entryFieldIndex.monotonicOffset] = 0
-  publish(fd, kid)
-  const olderKidEndedAt = performance.timeOrigin - 60_000 + clock.now - 200
-  t.equal(scoreboard.readEntry(1)?.lastEndedAt, olderKidEndedAt, 'an older kid has only its epoch')
 })
 
 test('ScoreboardStats: rates, latencies and errors cover the requested window', async (t) => {

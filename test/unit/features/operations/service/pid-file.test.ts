@@ -5,7 +5,6 @@ import { once } from 'node:events'
 import fs, {
   closeSync,
   existsSync,
-  fstatSync,
   linkSync,
   mkdirSync,
   openSync,
@@ -27,7 +26,7 @@ import {
 import { assertCanOpenSafely } from '../../../../../src/system/files/safe-files.js'
 import { listOpenFds } from '../../../../support/harness/processes.js'
 import { replaceProperties } from '../../../../support/harness/replace.js'
-import { failsWith, fakeCalls, fakeFiles, throwsErrno } from '../../../system/fakes.js'
+import { failsWith, fakeCalls, throwsErrno } from '../../../system/fakes.js'
 
 const ownPidLine = `${process.pid}\n`
 
@@ -245,24 +244,7 @@ test('isLocked: retries after EINTR, and falls back to flock without record lock
   t.teardown(() => [holder, tester].forEach((fd) => void closeSync(fd)))
   const results = (['EINTR', 'EACCES', 'ENOLCK'] as const).map((errno) => failsWith(errno)())
   fakeCalls(t, { lockRecord: () => results.shift() ?? failsWith('EINVAL')() })
-  t.strictSame([isLocked(tester, 0), isLocked(tester, 0)], [true, false])
+  t.strictSame([isLocked(tester), isLocked(tester)], [true, false])
   lockFile(holder)
-  t.strictSame([isLocked(tester, 0), isLocked(holder, 0)], [true, false])
-})
-
-test("isLocked: an older server's flock counts only if it holds this file open for writing", async (t) => {
-  const fd = openSync(join(t.testdir({ file: '' }), 'file'), 'r+')
-  t.teardown(() => closeSync(fd))
-  const { ino } = fstatSync(fd, { bigint: true })
-  for (const [flags, inode, expected] of [
-    ['02100002', ino, true],
-    ['02100000', ino, false],
-    ['02100002', ino + 1n, false],
-  ] as const) {
-    fakeFiles(t, {
-      '/proc/7/fdinfo': ['3'],
-      '/proc/7/fdinfo/3': `flags:\t${flags}\nlock:\t1: FLOCK  ADVISORY  WRITE 7 08:01:${inode} 0 EOF\n`,
-    })
-    t.equal(isLocked(fd, 7), expected, `flags ${flags}, inode ${inode}`)
-  }
+  t.strictSame([isLocked(tester), isLocked(holder)], [true, false])
 })

@@ -10,7 +10,7 @@ function failTwice(kid: TestKid): string {
 }
 
 test('failure status: is sent at once, and once per order that brought a connection', async (t) => {
-  const kid = new TestKid({ slots: 4, knowsFailure: true })
+  const kid = new TestKid({ slots: 4 })
   t.equal(failTwice(kid), '', 'in the warm-up')
   kid.accept()
   t.equal(failTwice(kid), 'failure')
@@ -18,10 +18,4 @@ test('failure status: is sent at once, and once per order that brought a connect
   t.equal(failTwice(kid), '', 'after an empty order')
   kid.accept()
   t.equal(failTwice(kid), 'failure')
-})
-
-test('failure status: is withheld from a parent that does not know it', async (t) => {
-  const kid = new TestKid()
-  kid.accept()
-  t.equal(failTwice(kid), '')
 })

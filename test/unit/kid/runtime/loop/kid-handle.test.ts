@@ -1,8 +1,6 @@
 /** The `kid` object that handlers get. */
 
 import { test } from 'tap'
-import { slotV1Key } from '../../../../../src/kid/runtime/compat/slot-v1.js'
-import { slotV2Key } from '../../../../../src/kid/runtime/compat/slot-v2.js'
 import { slotOf } from '../../../../../src/kid/runtime/contract.js'
 import { addExitHook } from '../../../../../src/kid/runtime/handler/exit-hooks.js'
 import type { Kid } from '../../../../../src/kid/runtime/handler/handler.js'
@@ -41,7 +39,7 @@ test('kid object: shutdown() is graceful by default, and exit hooks are shared b
   handle.recycle()
   t.strictSame(kid.log, ['shutdown', 'shutdown now', 'recycle'])
   addExitHook(handle, listener)
-  addExitHook({}, () => 'the kid of an older release has no exit hooks')
+  addExitHook({}, () => 'a mock of the kid has no exit hooks')
   t.strictSame([...kid.parts.exitHooks], [listener])
 })
 
@@ -69,17 +67,6 @@ test('kid.waited: is known only for an open TCP connection', async (t) => {
   t.type(waitedOf(tcp.fd, true), process.platform === 'linux' ? 'number' : 'undefined')
   t.equal(waitedOf(tcp.fd, false), undefined)
   t.equal(waitedOf(unix.fd, true), undefined)
-})
-
-test('kid object: the slot adapters for other releases are created once, and only for a connection', async (t) => {
-  const kid = new TestKid({ shedAfter: 900 })
-  const { handle } = kid.accept()
-  t.equal(Reflect.get(handle, slotV1Key).patience, 900)
-  t.equal(Reflect.get(handle, slotV2Key).mostKids, 4)
-  for (const key of [slotV1Key, slotV2Key]) {
-    t.equal(Reflect.get(handle, key), Reflect.get(handle, key))
-    t.equal(Reflect.get(new KidHandle(kid.parts), key), undefined)
-  }
 })
 
 test('kid object: message calls throw with messages off, and during warm-up', async (t) => {

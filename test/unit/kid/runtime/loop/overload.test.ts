@@ -287,10 +287,9 @@ test('kid overload: without a slot limit, client disconnects start it only if lo
   }
 })
 
-test('kid overload: one caused by write requests is reported as such, except to an older parent', async (t) => {
+test('kid overload: one caused by write requests is reported as such', async (t) => {
   const table: [TestKidOptions, string][] = [
     [{}, 'overload writes'],
-    [{ reportsWrites: undefined }, ''],
     [{ queueOrder: 'adaptive-all' }, 'overload grow'],
   ]
   for (const [options, level] of table) {
@@ -352,7 +351,6 @@ test('kid overload: starts after five clients disconnect while queued, if the op
   const table: [string, TestKidOptions, string, string][] = [
     ['by default', {}, 'overload grow', 'abandoned 1'],
     ['queueOrder fifo', { queueOrder: 'fifo' }, '', 'abandoned 1'],
-    ['an older parent', { queueOrder: 'fifo', rejectsAbandonedStatus: true }, '', ''],
   ]
   for (const [title, options, level, abandoned] of table) {
     const kid = new TestKid(options)

@@ -44,7 +44,6 @@ const defaultSettings = {
   proxyProtocol: 'off',
   overload: 'graceful',
   queueOrder: 'adaptive',
-  reportsWrites: true,
 }
 
 /** The protocol's side of a connection. */

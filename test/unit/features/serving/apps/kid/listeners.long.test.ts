@@ -100,7 +100,6 @@ async function createDynamic(t: Test, changes: object = {}, isKidUp = false) {
     spares: { 7: spare.fd },
     usual: [0],
     handed: 0,
-    knowsFree: true,
     ...changes,
   }
   const claims = new DynamicListeners(
@@ -203,20 +202,14 @@ test('DynamicListeners: a kid serves a listener from when it claims it until it 
   t.strictSame([claims.nextListenTimeoutMs, process.env.LISTEN_FDS], [1_000, undefined])
 })
 
-test('DynamicListeners: sets LISTEN_FDS for socket activation, and works with an older parent', async (t) => {
-  const { claims, exchange, claim } = await createDynamic(t, {
-    usual: [],
-    handed: 1,
-    knowsFree: false,
-  })
+test('DynamicListeners: sets LISTEN_FDS for socket activation, and warns if no more addresses can be shared', async (t) => {
+  const { claims, claim } = await createDynamic(t, { usual: [], handed: 1 })
   t.strictSame([claims.hasClaimedAll, claims.nextListenTimeoutMs], [false, 100])
   const { LISTEN_FDS, LISTEN_PID, LISTEN_FDNAMES } = process.env
   t.strictSame([LISTEN_FDS, LISTEN_PID, LISTEN_FDNAMES], ['1', `${process.pid}`, 'a;b'])
-  t.equal(exchange(() => claims.releaseListeners([{ number: 0 }], true)).line, 'close 0')
-  t.strictSame(claims.reportAppListener(0), [], 'sends no request that the parent does not know')
   const stderr = t.capture(process.stderr, 'write')
-  const results = [false, true].map(
-    (isFull) => claim({ port: 1 }, { type: 'alone', isFull }).result,
+  const results = [{}, { max: 12 }].map(
+    (limit) => claim({ port: 1 }, { type: 'alone', ...limit }).result,
   )
   stderr.restore()
   t.strictSame(results, ['alone', 'alone'])
