@@ -205,6 +205,9 @@ async function readJson(file: string): Promise<unknown> {
     }
     return parsed
   }
+  if (text.includes('\0')) {
+    throw new UsageError(`configuration file ${file} has a NUL character: save it as UTF-8`)
+  }
   const line = text.slice(0, error.offset).split('\n').length
   // Turns a code such as CommaExpected into "Comma expected".
   const problem = printParseErrorCode(error.error).replace(

@@ -6,6 +6,7 @@ import { UsageError } from '../common/errors.js'
 import {
   isInstalledCommand,
   type NodeApp,
+  quoteArg,
   readPackageJson,
   resolveNodeApp,
   shellMetacharacters,
@@ -89,11 +90,9 @@ export function expandCommand(typedWords: readonly string[], cwd: string): Comma
 
 /** The command line that runs the app without its package manager. */
 function formatDirectCommand({ env, nodeArgs, path, args }: NodeApp, cwd: string): string {
-  const quote = (word: string) =>
-    /^[\w./:=@,+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
-  const assignments = Object.entries(env).map(([name, value]) => `${name}=${quote(value)}`)
+  const assignments = Object.entries(env).map(([name, value]) => `${name}=${quoteArg(value)}`)
   const file = path.startsWith(`${cwd}/`) ? path.slice(cwd.length + 1) : path
-  return [...assignments, 'preforkd', ...[...nodeArgs, file, ...args].map(quote)].join(' ')
+  return [...assignments, 'preforkd', ...[...nodeArgs, file, ...args].map(quoteArg)].join(' ')
 }
 
 /** The variables of a package manager that apps commonly rely on. */

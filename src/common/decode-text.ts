@@ -1,19 +1,13 @@
 /** Decodes the text files that people write, in the forms in which editors save them. */
 
-const encodingsByBom: Readonly<Record<string, string>> = { fffe: 'utf-16le', feff: 'utf-16be' }
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js'
 
 /**
- * Returns the text without a byte order mark, and with \n as its line ending. Windows and
- * PowerShell often save UTF-16. Bytes that are invalid in the encoding become U+FFFD.
+ * Decodes UTF-8, or the UTF-16 that a byte order mark announces, as PowerShell writes it. Every
+ * line ending becomes \n, and invalid bytes become U+FFFD.
  */
 export function decodeText(bytes: Buffer): string {
-  return new TextDecoder(detectEncoding(bytes)).decode(bytes).replace(/\r\n?/g, '\n')
-}
-
-/** Without a byte order mark, UTF-16 shows in the zero byte of its first ASCII character. */
-function detectEncoding(bytes: Buffer): string {
-  const unmarked = bytes[0] === 0 ? 'utf-16be' : bytes[1] === 0 ? 'utf-16le' : 'utf-8'
-  return encodingsByBom[bytes.toString('hex', 0, 2)] ?? unmarked
+  return legacyHookDecode(bytes, 'utf-8').replace(/\r\n?/g, '\n')
 }
 
 /** Whether a part of a decoded text has lost characters, because the file had another encoding. */

@@ -13,6 +13,7 @@ import {
   realpathSync,
 } from 'node:fs'
 import { basename, delimiter, dirname, extname, join, resolve } from 'node:path'
+import { decodeText } from './decode-text.js'
 import { isFile, isSameFile, listDirectoriesUpFrom } from './directory.js'
 import { withoutPnpmVersion } from './pnpm-paths.js'
 import { findPnpBin, pnpNodeFlags } from './yarn-pnp.js'
@@ -73,6 +74,11 @@ const maxShimBytes = 65_536
 export function splitArgs(line: string): string[] {
   const words = line.match(/(?:[^\s"']+|"[^"]*"|'[^']*')+/g) ?? []
   return words.map((word) => word.replaceAll(/"([^"]*)"|'([^']*)'/g, '$1$2'))
+}
+
+/** Quotes an argument for `/bin/sh`, if it needs that. */
+export function quoteArg(word: string): string {
+  return /^[\w./:=@,+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
 }
 
 /**
@@ -338,8 +344,7 @@ export function readPackageJson(directory: string): JsonObject {
   // Reading a FIFO would block the parent.
   if (!isFile(file)) return {}
   try {
-    // trim() removes a byte order mark.
-    return JSON.parse(readFileSync(file, 'utf8').trim()) ?? {}
+    return JSON.parse(decodeText(readFileSync(file))) ?? {}
   } catch {
     return {}
   }

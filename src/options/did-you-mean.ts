@@ -1,5 +1,7 @@
 /** Suggests the intended word for a mistyped option or command. */
 
+import { distance as editDistance } from 'fastest-levenshtein'
+
 /** The closest known word within an edit distance of 2. Letter case, `-` and `_` are ignored. */
 export function findClosestWord<Word extends string>(
   typedWord: string,
@@ -23,20 +25,4 @@ const oppositePrefixes = [
 /** Whether two similar words have opposite meanings, so that one is no typo of the other. */
 export function isOpposite(a: string, b: string): boolean {
   return oppositePrefixes.some(([x, y]) => (x.test(a) && y.test(b)) || (x.test(b) && y.test(a)))
-}
-
-/** The Levenshtein distance: the number of characters to insert, delete or replace. */
-function editDistance(from: string, to: string): number {
-  let previousRow = Array.from({ length: to.length + 1 }, (_, i) => i)
-  for (const [i, char] of [...from].entries()) {
-    const nextRow = [i + 1]
-    for (let j = 0; j < to.length; j++) {
-      const replaceCost = (previousRow[j] as number) + (char === to[j] ? 0 : 1)
-      nextRow.push(
-        Math.min(replaceCost, (previousRow[j + 1] as number) + 1, (nextRow[j] as number) + 1),
-      )
-    }
-    previousRow = nextRow
-  }
-  return previousRow[to.length] as number
 }

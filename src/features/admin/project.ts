@@ -2,10 +2,11 @@
  * Determines which project a server or a command belongs to. cli/project-match.ts compares them.
  */
 
-import { existsSync, readFileSync, realpathSync } from 'node:fs'
+import { existsSync, realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { resolveDirectorySymlinks, tryStat, workingDirectory } from '../../common/directory.js'
+import { resolveDirectorySymlinks, workingDirectory } from '../../common/directory.js'
+import { readPackageJson } from '../../common/resolve-app.js'
 import type { Options } from '../../options/registry.js'
 
 /**
@@ -91,13 +92,6 @@ function realPathOrSelf(path: string): string {
 }
 
 function readPackageName(directory: string): string {
-  try {
-    const path = join(directory, 'package.json')
-    // Another user's answer may name the directory, and a FIFO would block.
-    const text = tryStat(path)?.isFile() ? readFileSync(path, 'utf8') : '{}'
-    const { name } = JSON.parse(text.replace(/^\ufeff/, ''))
-    return typeof name === 'string' ? name : ''
-  } catch {
-    return ''
-  }
+  const { name } = readPackageJson(directory)
+  return typeof name === 'string' ? name : ''
 }

@@ -55,6 +55,18 @@ test('JSON configuration: a value in Latin-1 gets a warning', async (t) => {
   t.match(warnings.args(), [[/has invalid characters: save it as UTF-8$/]])
 })
 
+test('JSON configuration: UTF-16 without a byte order mark gets an error that names the file', async (t) => {
+  for (const bytes of [
+    Buffer.from(cleanJson, 'utf16le'),
+    Buffer.from(cleanJson, 'utf16le').swap16(),
+  ]) {
+    await t.rejects(
+      readOptions(t.testdir({ 'preforkd.config.json': bytes })),
+      /preforkd\.config\.json has a NUL character: save it as UTF-8$/,
+    )
+  }
+})
+
 test('configuration file: preforkd.config.cjs is used only if preforkd.config.json does not exist', async (t) => {
   const commonJs = `module.exports = { handler: './h.js', kids: 2 }`
   t.match(await readOptions(t.testdir({ 'preforkd.config.cjs': commonJs })), {

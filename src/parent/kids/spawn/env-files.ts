@@ -111,11 +111,7 @@ export function parseVariables(
   return Object.fromEntries(variables)
 }
 
-/**
- * In a malformed file, what looks like a name may be part of a value, so it is not shown.
- */
+/** In a malformed file, what looks like a name may be part of a value, so it is not shown. */
 function describeName(name: string): string {
-  // UTF-16 that was appended to UTF-8 has a byte order mark, and a NUL after each letter.
-  const letters = name.replace(/^\ufffd\ufffd|\0/g, '')
-  return /^[\w.\ufffd-]{1,60}$/.test(letters) ? `"${letters}"` : 'a variable without a valid name'
+  return /^[\w.-]{1,60}$/.test(name) ? `"${name}"` : 'a variable without a valid name'
 }

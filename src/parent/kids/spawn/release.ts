@@ -7,6 +7,7 @@ import {
   tryStat,
   workingDirectory,
 } from '../../../common/directory.js'
+import { quoteArg } from '../../../common/resolve-app.js'
 import { reservedEnvPattern } from '../../../options/definitions/processes.js'
 import type { Options } from '../../../options/registry.js'
 import type { Command, ServeTarget } from '../../../options/serve-target.js'
@@ -155,7 +156,7 @@ function pinCommand(command: Command, cwd: string, pin: PinnedPathResolver): Com
   return command.replace(shellWordPattern, (word) => {
     const text = literalWordPattern.exec(word)?.slice(1).join('') ?? ''
     const pinnedText = pinWord(text)
-    return pinnedText === text ? word : `'${pinnedText.replaceAll("'", "'\\''")}'`
+    return pinnedText === text ? word : quoteArg(pinnedText)
   })
 }
 

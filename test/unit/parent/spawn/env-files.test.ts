@@ -95,7 +95,11 @@ test('env files: a variable with a NUL character or over 128 KiB gets an error t
     parseVariables(Buffer.concat(parts.map((part) => Buffer.from(part))), '.env')
   const message = '.env has a NUL character in "TOKEN": save the whole file as UTF-8'
   t.throws(() => parse('TOKEN=secret\0\n'), { name: 'UsageError', message })
-  t.throws(() => parse('AB=1\n', Buffer.from('TOKEN=secret\r\n', 'utf16le')), { message })
+  const utf16 = Buffer.from('TOKEN=secret\r\n', 'utf16le')
+  const encodingError = /^\.env has a NUL character in .*: save the whole file as UTF-8$/
+  t.throws(() => parse(utf16), encodingError, 'UTF-16 LE without a byte order mark')
+  t.throws(() => parse(Buffer.from(utf16).swap16()), encodingError, 'UTF-16 BE without one')
+  t.throws(() => parse('AB=1\n', utf16), encodingError, 'UTF-16 that was appended to UTF-8')
   t.throws(() => parse('AB=1\nsecret/key\0=\n'), /in a variable without a valid name:/)
   const longest = 'x'.repeat(131_068)
   t.throws(() => parse(`A=${longest}x`), /^\.env has more than 128 KiB in "A",/)

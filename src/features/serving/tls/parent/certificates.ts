@@ -5,6 +5,7 @@
 
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
+import { decodeText } from '../../../../common/decode-text.js'
 import { UsageError } from '../../../../common/errors.js'
 import type { Options } from '../../../../options/registry.js'
 import { describeReadError } from '../../../../system/files/unreadable.js'
@@ -63,8 +64,7 @@ function readCertificateAndKey(certFile: string, keyFile: string, warnings: stri
 
 function readFile(option: string, file: string): string {
   try {
-    // Strip a byte order mark, after which OpenSSL would not find the PEM header.
-    return readFileSync(file, 'latin1').replace(/^\xef\xbb\xbf/, '')
+    return decodeText(readFileSync(file))
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException
     throw new UsageError(`${option} ${file} ${describeReadError(code)}`, { cause: error })
