@@ -17,7 +17,7 @@ import type { TypedCommand } from './typed-command.js'
 /** A blocked server must not delay every start for long. */
 export const statusTimeoutMs = 3_000
 
-/** Any equal hash is a match, because a server of an earlier release has only some of them. */
+/** Any equal hash is a match. A server without a name has only the first. */
 const hashNames = ['hash', 'namedHash', 'commandHash'] as const
 
 /**
@@ -42,7 +42,8 @@ export function computeStartIdentity(
     typedOptions: ReturnType<typeof optionsFrom>,
     serves?: ServeTarget | readonly string[],
   ): string => {
-    // The order of `localeCompare`, which other releases use. Its collator takes 25 ms to load.
+    // The order of `localeCompare`, which the hashes of running servers follow.
+    // Its collator takes 25 ms to load.
     typedOptions.sort(([one], [other]) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1))
     const parts = [file, envPaths, typedOptions, port, options.name, serves, explicitOptions.listen]
     // The same directory may be reached through a symlink or not.

@@ -1,6 +1,6 @@
 /**
  * The catalog of log events: the values of the field `event`, which every line of preforkd has for
- * machines to match. A name is `subject.what_happened`, and is frozen once it is released. Messages
+ * machines to match. A name is `subject.what_happened`, and stays once it is released. Messages
  * are for people, and may be reworded. docs/reference/log.md describes each event.
  *
  * A kid's lines reach the log mixed with those of its app, which may have events of its own. So the

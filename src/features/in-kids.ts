@@ -28,7 +28,10 @@ export const inKids: readonly FeatureEntry[] = [
   [(settings) => settings.debugger !== undefined, () => import('./monitoring/stacks/in-kids.js')],
   [({ leakGuard }) => leakGuard === 'on', () => import('./monitoring/memory/in-kids.js')],
   [({ accessFd }) => accessFd !== undefined, () => import('./monitoring/access-log/in-kids.js')],
-  [({ cardFd }) => cardFd !== undefined, () => import('./monitoring/scoreboard/in-kids.js')],
+  [
+    ({ scoreboardFd }) => scoreboardFd !== undefined,
+    () => import('./monitoring/scoreboard/in-kids.js'),
+  ],
   [
     ({ serves }) => serves.kind === 'program',
     () => import('./serving/handlers/command/in-kids.js'),

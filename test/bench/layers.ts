@@ -28,7 +28,7 @@ export const layers: readonly Layer[] = [
   },
   {
     name: 'scoreboard',
-    edit: { file: 'features/in-kids.ts', replacements: [['cardFd !== undefined', 'false']] },
+    edit: { file: 'features/in-kids.ts', replacements: [['scoreboardFd !== undefined', 'false']] },
   },
   {
     name: 'overload control',

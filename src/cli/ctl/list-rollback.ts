@@ -14,7 +14,6 @@ export interface RollbackCandidate {
   readonly trial?: 'canary' | 'check' | undefined
   /** Whether its symlink points to another release than the current one. */
   readonly hasNextRelease?: boolean
-  /** Servers up to 0.7.0 report none. */
   readonly symlinks: readonly SymlinkHistory[]
 }
 
@@ -32,9 +31,7 @@ async function fetchCandidate({
   if (controlClient === undefined) return []
   try {
     const { canary, generation, release } = await controlClient.getStatus()
-    const { symlinks = [] } = await controlClient.get<{ symlinks?: SymlinkHistory[] }>(
-      '/configuration',
-    )
+    const { symlinks } = await controlClient.get<{ symlinks: SymlinkHistory[] }>('/configuration')
     const server = { name, symlinks, hasNextRelease: release?.next !== undefined }
     if (canary === null || canary.new.generation === generation) return [server]
     return [{ ...server, trial: canary.durationMs > 0 ? 'canary' : 'check' }]

@@ -43,7 +43,7 @@ async function findPidToWaitFor(client: ControlClient): Promise<number | undefin
     const { pid } = await client.getStatus()
     return mayEndContainer(pid) ? undefined : pid
   } catch (error) {
-    // An older release has no such route.
+    // A server that cannot report its status may still stop.
     if (error instanceof RequestRefusedError) return undefined
     throw error
   }

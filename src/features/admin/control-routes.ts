@@ -162,7 +162,7 @@ export function createControlRoutes(
     const by = pid === undefined ? 'an unidentified process' : `process ${pid} of user ${uid}`
     server.log.info(
       { event: 'admin.command_received', by: { uid, pid } },
-      `steered: ${url}, by ${by} (an admin command on the control socket)`,
+      `admin command: ${url}, by ${by}`,
     )
     try {
       return (await handler(request)) ?? { body: { ok: true } }

@@ -57,7 +57,7 @@ export class DrainReporter {
     if (drainStep === 'wait for work')
       this.#kid.handle.log.warn(
         { event: 'preforkd.shutdown.work_unfinished', cut, drainStep },
-        `the program must end although it still works after its responses: the app has unfinished background work, and ${details}`,
+        `the app has unfinished background work: ${details}`,
       )
     else
       this.#kid.handle.log.warn(

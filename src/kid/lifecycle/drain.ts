@@ -299,7 +299,7 @@ export class DrainSequence {
     const { hasListeners } = this.shutdownSignal
     await kid.runAndLogErrors(
       'preforkd.shutdown.cluster_failed',
-      'the end of the unit failed: could not shut down the node:cluster primary and its workers in order',
+      'could not shut down the node:cluster primary and its workers in order',
       () => kid.beforeShutdownSignal?.(hasListeners),
     )
     kid.beforeShutdownSignal = undefined
@@ -343,10 +343,8 @@ export class DrainSequence {
   async #closeApp(): Promise<void> {
     let isClosed = false
     void this.#kid
-      .runAndLogErrors(
-        'preforkd.shutdown.close_failed',
-        'the end of the app failed: closing the app threw an error',
-        () => this.#kid.service?.end?.(),
+      .runAndLogErrors('preforkd.shutdown.close_failed', 'closing the app threw an error', () =>
+        this.#kid.service?.end?.(),
       )
       .then(() => {
         isClosed = true
@@ -513,7 +511,7 @@ export class DrainSequence {
   #checkWork(action: () => unknown): Promise<void> {
     return this.#kid.runAndLogErrors(
       'preforkd.shutdown.work_check_failed',
-      'the work of the program is not known: could not determine whether the app has pending work',
+      'could not determine whether the app has pending work',
       action,
     )
   }

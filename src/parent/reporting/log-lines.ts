@@ -298,6 +298,6 @@ export function pauseLogLine({ durationMs, wasUsingCpu }: Pause): LogLine {
   return [
     'warn',
     { event: 'parent.stalled', lasted: Math.round(durationMs) },
-    `goes on after ${seconds} s: ${reason}`,
+    `the parent was paused for ${seconds} s: ${reason}`,
   ]
 }

@@ -44,7 +44,7 @@ export function delayStop(parent: Parent, log: EventLogger, stop: () => void): (
     parent.sendCommand('closing')
     log.info(
       { event: 'server.stop_delayed' },
-      `goes on for ${stopDelay / 1_000} s before it stops, so that balancers learn of it (stopDelay)`,
+      `delaying the stop by ${stopDelay / 1_000} s, so that load balancers notice it (stopDelay)`,
     )
     timer = setTimeout(waitForHandshakes, stopDelay)
   }

@@ -158,6 +158,8 @@ export class SimulatedConnection implements ServedConnection {
     const slot = this.#slot
     slot.activity = {
       isSequential: true,
+      isIdleKeepAlive: false,
+      idleSince: undefined,
       isAppWorking: () => this.#activeRequests > 0,
       onLeak: () => {},
       responseKind: () => undefined,

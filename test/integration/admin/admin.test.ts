@@ -197,11 +197,7 @@ withServer(
     const untrustedSubscription = new Subscription(status, '/events?after=0')
     t.notMatch(await untrustedSubscription.event('spawn'), { pid: Number })
     await untrustedSubscription.close()
-    t.ok(
-      await served.logged(
-        /^steered: \/kids\/\d\/kill, by process \d+ of user \d+ \(an admin command/,
-      ),
-    )
+    t.ok(await served.logged(/^admin command: \/kids\/\d\/kill, by process \d+ of user \d+$/))
 
     t.comment('control routes')
     t.match((await ask(controlPath, '/resize?by=+1', { method: 'POST' })).json, { maxKids: 3 })

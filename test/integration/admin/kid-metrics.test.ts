@@ -70,7 +70,7 @@ withServer(
     pick: 'fair',
     control: socketPath(t),
     // On a busy machine, a kid may still be reporting when it exits.
-    mayLog: [/^the parent does not know the metrics/],
+    mayLog: [/^could not send the metrics to the parent/],
   }),
   async (t, served) => {
     const { server } = served

@@ -11,7 +11,7 @@ withServer(
     app: fixture('listening/counts-and-exits.js'),
     kids: 1,
     control: socketPath(t),
-    mayLog: [/^the parent does not know the metrics/],
+    mayLog: [/^could not send the metrics to the parent/],
   }),
   async (t, served) => {
     const waitForCounts = (orders: number, visits: number) =>

@@ -148,7 +148,7 @@ test('ctl record: records request costs, also in kids that start meanwhile', asy
   writeFileSync(file, await recordOutput)
   const { count } = readRecordedLoad(file)
   t.ok(count > 0 && count <= sentCount, `${count} of ${sentCount}`)
-  t.match(run.stderr, /steered: \/kids\/2\/inspector\?for=record/)
+  t.match(run.stderr, /admin command: \/kids\/2\/inspector\?for=record/)
   t.strictSame(
     await ctlOutput(control, 'stack 2').then(Boolean),
     true,

@@ -14,7 +14,7 @@ test('reload and stop commands: print which work a drain cut off, and the option
   const run = await startServer(t, [...timeouts, app, 'exits'], options)
   const target = ['--pid', `${run.pid}`]
   const cut = (kid: number) =>
-    `kid ${kid}: the program must end although it still works after its responses: the app has unfinished background work, and step "wait for work" is over (waitForWork gives more time); pending: a timer`
+    `kid ${kid}: the app has unfinished background work: step "wait for work" is over (waitForWork gives more time); pending: a timer`
   for (const [command, kid] of [
     ['reload', 1],
     ['stop', 2],

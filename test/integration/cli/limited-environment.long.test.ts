@@ -128,7 +128,7 @@ test('CLI: a vsock NOTIFY_SOCKET gets a warning, and the server still serves', a
   t.equal((await run.client().outcome).result, 'ok')
   await run.stop(t)
   const warnings = run.log.filter(({ msg }) => msg.includes('vsock'))
-  t.match(warnings, [{ level: 40, msg: /^nobody is told .* NOTIFY_SOCKET is vsock:2:9999/ }])
+  t.match(warnings, [{ level: 40, msg: /^cannot report .* NOTIFY_SOCKET is vsock:2:9999/ }])
   t.equal(warnings.length, 1)
 })
 

@@ -36,7 +36,7 @@ test('rollback: during a reload that then fails, does not go back two releases',
   const reload = site.ctl('reload')
   await run.logged(/^reloads: starting generation 3/)
   const rollback = site.ctl('rollback')
-  await run.logged(/^steered: \/rollback/)
+  await run.logged(/^admin command: \/rollback/)
   site.write('three', { fail: '' })
   t.match(await reload, /^1: /)
   t.match(await rollback, `rolled back to ${site.path('two')};`)

@@ -37,7 +37,7 @@ test('stopDelay: after SIGTERM the server reports not ready but keeps serving', 
   t.match(await sendRequest(status, '/readyz'), { status: 200 })
   t.equal((await get(server)).headers.connection, 'keep-alive')
   server.signal('SIGTERM')
-  t.match(await server.waitForLog(/stopDelay/), /^goes on for 3600 s before it stops, /)
+  t.match(await server.waitForLog(/stopDelay/), /^delaying the stop by 3600 s, /)
   t.match(await sendRequest(status, '/readyz'), { status: 503, text: /is stopping/ })
   t.equal(await text(connect(agent)), 'drain\n')
   t.match(await get(server), { status: 200, headers: { connection: 'close' } })

@@ -86,7 +86,7 @@ for (const clusterPrimary of ['on', 'off'] as const)
       ...appOptions('sends-in-vain'),
       clusterPrimary,
       kids: 1,
-      logs: [/^kid 1 sends messages by process\.send that nobody takes: \{"for":"nobody"\}$/],
+      logs: [/^kid 1 calls process\.send, but there is no listener: \{"for":"nobody"\}$/],
     },
     async (t, served) => {
       await ask(served)

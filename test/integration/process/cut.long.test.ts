@@ -89,7 +89,7 @@ withServer(
       headers: { connection: 'close' },
     })
     await served.until(() => served.counters.cut === 1, 'the cut to be counted')
-    await served.logged(/^limits have ended 1 connection: /)
+    await served.logged(/^closed 1 connection for exceeding /)
     t.match(await sendRequest(served), { status: 200 })
     await served.assertCounters(t, { kills: {}, lost: 0, deaths: 0 })
   },

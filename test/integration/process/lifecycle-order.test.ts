@@ -36,7 +36,7 @@ const handover = [
   'end; pid socket control',
 ]
 const stop = [
-  'log: goes on for 0.01 s before it stops, so that balancers learn of it (stopDelay)',
+  'log: delaying the stop by 0.01 s, so that load balancers notice it (stopDelay)',
   'log: stops gracefully: draining open connections',
   'gone: leaving; pid control',
   'log: stopped',
@@ -46,7 +46,7 @@ const stop = [
 ]
 
 /** Warnings that depend on the user or on how busy the machine is. */
-const incidentalPattern = /^log: (kids run as root|goes on after |waits for )/
+const incidentalPattern = /^log: (kids run as root|the parent was paused for |waits for )/
 
 test('lifecycle: a start, a reload, an upgrade and a stop keep their order', async (t) => {
   const deploy = new DeployDirectory(t)

@@ -171,7 +171,7 @@ withBackgroundWork(
   },
 )
 
-const cutTimer = /^the program must end although .*: a timer$/
+const cutTimer = /^the app has unfinished background work: .*: a timer$/
 
 for (const [title, options] of [
   ['if it is due after leaveTimeout', { leaveTimeout: 100_000, logs: [cutTimer] }],
@@ -192,7 +192,10 @@ for (const [title, options] of [
 withBackgroundWork(
   'drain: the log names the work that was cut off',
   // Leaves the kid time to check, log and exit, even on a loaded machine.
-  { stopTimeout: 8_000, logs: [/^the program must end although .*: a response from 127/] },
+  {
+    stopTimeout: 8_000,
+    logs: [/^the app has unfinished background work: .*: a response from 127/],
+  },
   async (t, served, done) => {
     backendServer.removeAllListeners('connection')
     backendServer.on('connection', (socket) => backendSockets.add(socket.on('error', () => {})))

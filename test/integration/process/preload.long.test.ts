@@ -12,7 +12,7 @@ const app = {
   kids: 1,
 } as const satisfies ServerOptions
 
-const noForkWarning = /^kids are not copies of one process any more/
+const noForkWarning = /^each kid loads the handler itself/
 
 interface HookReport {
   readonly called: readonly string[]

@@ -21,7 +21,7 @@ const tls = (t: Test) => {
 }
 
 /** The debug line of each refusal. */
-const refusalPattern = /^(no TLS with a client|the connection (of|has ended)).*(?<!debug level)$/
+const refusalPattern = /^(TLS handshake failed|the connection (of|has ended)).*(?<!debug level)$/
 
 /** Makes one connection, and waits until the kid has logged its refusal. */
 async function visit(served: TestServer, act: (socket: Socket) => unknown): Promise<void> {
@@ -50,7 +50,7 @@ const proxyEvent = 'preforkd.proxy_protocol.refused'
 const noOpenssl = skipIfMissing('openssl')
 
 for (const [name, options, event, reason] of [
-  ['TLS', tls, 'preforkd.tls.handshake_failed', /^no TLS with a client: it sent plain HTTP; /],
+  ['TLS', tls, 'preforkd.tls.handshake_failed', /^TLS handshake failed: it sent plain HTTP; /],
   ['PROXY', proxy, proxyEvent, /did not send a valid PROXY header/],
   ['untrusted PROXY', { ...proxy, ...untrusted }, proxyEvent, /not in trustedProxies/],
   ['blocking PROXY', blocking, proxyEvent, /did not send a valid PROXY header/],

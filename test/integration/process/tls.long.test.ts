@@ -306,7 +306,7 @@ withAndWithoutSni(
     const goneClient = served.client({ send: '\x16\x03\x01' })
     await served.until(() => parkedCount() === 1, 'TLS to begin')
     goneClient.socket.resetAndDestroy()
-    await served.logged(/no TLS with a client: it disconnected$/)
+    await served.logged(/TLS handshake failed: it disconnected$/)
     t.match(await ask(served), { encrypted: true })
     await served.until(() => served.counters.held === 0)
     await served.assertCounters(t, { deaths: 0, kills: {}, cut: 1 })

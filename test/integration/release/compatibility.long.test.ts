@@ -25,7 +25,7 @@ useRealTimeScale()
 
 /** The intentional removals, by reason. CHANGELOG.md has a step for each that needs action. */
 const intentionalRemovals: Readonly<Record<string, readonly string[]>> = {
-  'with the option preload, kids are not copies of one process any more': [
+  'with the option preload, each kid loads the handler itself': [
     'log line: copies of the process that has loaded the handler crash:',
     'log line: kids cannot be copies of one process:',
     'log line: random bytes drawn at ... are the same in all kids:',

@@ -194,7 +194,7 @@ export const programs: readonly Program[] = [
       // meanwhile, which looks like a computation on a busy machine.
       flags: ['--leave-timeout', '10s'],
       expected: [
-        /^the program must end although .* responses: (a computation, )?(a timer|\d+ timers)$/,
+        /^the app has unfinished background work: .*: (a computation, )?(a timer|\d+ timers)$/,
       ],
       prints: { pattern: /client \S+ connected under primary \d+/g, perClient: true },
     },

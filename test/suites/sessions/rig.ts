@@ -55,7 +55,7 @@ export async function withRig<Result>(
     check((await server.signalAndWait('SIGTERM')) === 0, 'the server did not stop with code 0')
     // The load of the clients may block or overload a kid for a moment.
     // The cluster adapter of the first kid greets the others before they listen.
-    const warnings = unexpectedWarnings(server.log, [/block|^overload/, /that nobody takes/])
+    const warnings = unexpectedWarnings(server.log, [/block|^overload/, /but there is no listener/])
     check(warnings.length === 0, `the log warns: ${warnings[0]?.msg}`)
     return result
   } finally {

@@ -5,7 +5,7 @@ const machineWarnings = [
   /^kids run as root, like their parent/,
   /^preforkd has not been tested on /,
   /^overload (begins|is over|goes on: (every slot|of \d+ busy slot))/,
-  /^goes on after \d/,
+  /^the parent was paused for \d/,
 ]
 
 /** The log lines at level warn or above that are neither caused by the machine nor `expected`. */

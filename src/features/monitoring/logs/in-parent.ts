@@ -103,7 +103,7 @@ export function reopenLogFile(
     logger.info({ event }, `reopened ${description} ${file.path}`)
   } catch (error) {
     const event = description === 'log file' ? 'log.reopen_failed' : 'access_log.reopen_failed'
-    logger.error({ event }, `goes on with the old ${description}: ${firstLineOfError(error)}`)
+    logger.error({ event }, `still writing to the old ${description}: ${firstLineOfError(error)}`)
   }
 }
 

@@ -87,7 +87,7 @@ function createReporter(kid: Kid): Reporter {
     report().catch((err: unknown) =>
       kid.log.warn(
         { event: 'preforkd.metrics.report_failed', err },
-        'the parent does not know the metrics: this kid could not send them',
+        'could not send the metrics to the parent',
       ),
     )
   })

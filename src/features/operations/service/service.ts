@@ -400,7 +400,7 @@ export class Service {
       return
     server.log.warn(
       { event: 'systemd.notify_failed' },
-      `the service manager was not told: sending READY=1 failed with ${this.#notifier.lastErrno}`,
+      `could not notify the service manager: sending READY=1 failed with ${this.#notifier.lastErrno}`,
     )
   }
 

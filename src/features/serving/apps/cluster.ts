@@ -3,7 +3,7 @@
 import type { Address } from 'node:cluster'
 
 /** The environment variable that holds a kid's `ClusterMemberRole` as JSON. */
-export const clusterRoleEnvName = 'PREFORKD_MEMBER'
+export const clusterRoleEnvName = 'PREFORKD_CLUSTER_ROLE'
 
 /** A kid's identity in the emulated cluster. */
 export interface ClusterMemberRole {

@@ -48,7 +48,7 @@ async function warmUp({ serve, hooks }: KidService, parts: KidHandleDependencies
   } catch (err) {
     kid.log.warn(
       { event: 'preforkd.handler.warm_up_failed', err },
-      `its first requests may be slow: ${firstLineOfError(err)}`,
+      `the warm-up failed, so the first requests may be slow: ${firstLineOfError(err)}`,
     )
   } finally {
     finishController.abort()

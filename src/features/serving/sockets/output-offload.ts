@@ -25,7 +25,7 @@ export function offloadOutput(fd: number, kid: Kid): boolean {
   if (offloadedFds.size >= maxOffloadedSockets)
     for (const each of offloadedFds) if (!holdsTcpOutput(each)) offloadedFds.delete(each)
   if (offloadedFds.size >= maxOffloadedSockets) return false
-  if (slotOf(kid)?.claimLargeBuffer?.() === false || !enlargeSendBuffer(fd)) return false
+  if (slotOf(kid)?.claimLargeBuffer() === false || !enlargeSendBuffer(fd)) return false
   offloadedFds.add(fd)
   return true
 }

@@ -71,7 +71,7 @@ function toRow({ number, actions, logText, where }: Tampering): RunnableRow {
       const end = isUnix ? 'this cannot be repaired' : 'this was repaired'
       await server.logged(
         new RegExp(
-          `^some kid has meddled with .*: the socket that all kids share ${logText}; ${end}$`,
+          `^a kid has tampered with .*: the socket that all kids share ${logText}; ${end}$`,
         ),
       )
       testBed.figures['a changed listener is put right after'] = performance.now() - startedAt

@@ -32,7 +32,10 @@ async function suspendAndResume(testBed: TestBed, includeKids: boolean): Promise
   await traffic.stopAndAssertAllServed(40)
   assert.deepEqual(server.events('kill'), [], 'no kid was killed')
   assert.deepEqual(server.kids.sort(), kids, 'the kids are the same')
-  assert.equal(server.lines(/^goes on after [12]\.\d s: this process was suspended/).length, 1)
+  assert.equal(
+    server.lines(/^the parent was paused for [12]\.\d s: this process was suspended/).length,
+    1,
+  )
   // The stall is deliberate here, so record the false kills instead.
   testBed.figures['false kills'] = server.events('kill').length
 }

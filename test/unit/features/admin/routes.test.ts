@@ -175,9 +175,9 @@ test('control routes: a failed operation gets a 409, and every request is logged
   t.equal(await call('/environment', { body: '{"A":"b"}' }), '409 [{"A":"b"},{"force":false}]')
   t.equal(await call('/rollback', { client: {} as never }), '409 []')
   t.strictSame(server.lines, [
-    'info: steered: /reload?force=yes, by process 7 of user 8 (an admin command on the control socket)',
-    'info: steered: /environment, by process 7 of user 8 (an admin command on the control socket)',
-    'info: steered: /rollback, by an unidentified process (an admin command on the control socket)',
+    'info: admin command: /reload?force=yes, by process 7 of user 8',
+    'info: admin command: /environment, by process 7 of user 8',
+    'info: admin command: /rollback, by an unidentified process',
   ])
 })
 

@@ -156,12 +156,12 @@ test('kid shutdown: logs each step that fails, and continues', async (t) => {
   const { status, lines, stderr } = await kid.exit()
   t.strictSame([status, lines], [0, ['finish within 5000', 'exit hook', 'close']])
   t.strictSame(stderr.match(/(?<="msg":")[^"]+/g), [
-    'the end of the unit failed: could not shut down the node:cluster primary and its workers in order',
-    'the work of the program is not known: could not determine whether the app has pending work',
-    'the end of the app failed: closing the app threw an error',
+    'could not shut down the node:cluster primary and its workers in order',
+    'could not determine whether the app has pending work',
+    'closing the app threw an error',
     'a listener for SIGTERM failed',
     'teardown failed',
-    'the last words failed: an exit hook, such as the final report of metrics, threw an error',
+    'an exit hook, such as the final report of metrics, threw an error',
   ])
 })
 

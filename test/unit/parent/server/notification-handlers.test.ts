@@ -61,7 +61,7 @@ test('log: shed and cut connections are logged as totals, at the latest when the
   await fake.server.stop()
   t.strictSame(fake.lines.slice(-3), [
     'warn: shed 3 connections, because every slot was taken',
-    'info: limits have ended 6 connections: closed for exceeding a timeout or another limit',
+    'info: closed 6 connections for exceeding a timeout or another limit',
     'info: stopped',
   ])
 })
@@ -138,7 +138,7 @@ test('parent timer: features and memory are polled once a second, and a pause is
   t.ok(counts.readings > 4, 'in every turn while the size of a kid is unknown')
   fake.clock.now += 2_999
   fake.parent.tick()
-  t.match(fake.lines, [/^warn: goes on after 2.0 s/])
+  t.match(fake.lines, [/^warn: the parent was paused for 2.0 s/])
 })
 
 test('an exception in a feature, or a rejection in a listener, is logged and serving goes on', async (t) => {

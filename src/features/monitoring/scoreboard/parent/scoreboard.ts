@@ -85,12 +85,12 @@ export class Scoreboard implements ParentFeature {
     if (hasJournal && process.pipes !== undefined) process.pipes.journal = openJournal(file)
     const settings = {
       ...(hasJournal && { hasJournal }),
-      ...(isPrimary && { sharedWithWorkers: ['cardFd'] }),
+      ...(isPrimary && { sharedWithWorkers: ['scoreboardFd'] }),
     }
     if (workerOf !== undefined)
-      return { settings: () => ({ ...settings, cardOffset: file.offset }) }
+      return { settings: () => ({ ...settings, scoreboardOffset: file.offset }) }
     if (options.preload !== 'off') this.#warmingKids.add(number)
-    return { fds: { cardFd: file.fd }, settings: () => settings }
+    return { fds: { scoreboardFd: file.fd }, settings: () => settings }
   }
 
   /** Makes room for a worker's entry in the file of its primary. */

@@ -62,7 +62,7 @@ export class ServiceNotifier {
     // In a virtual machine, a vsock address leads to the host's systemd.
     if (/^vsock(-\w+)?:/.test(socket)) {
       warn(
-        `nobody is told that the server is ready: NOTIFY_SOCKET is ${socket}, but preforkd supports only Unix sockets`,
+        `cannot report that the server is ready: NOTIFY_SOCKET is ${socket}, but preforkd supports only Unix sockets`,
       )
       return undefined
     }

@@ -198,7 +198,7 @@ export class ClusterRelay implements ParentFeature {
     const start = text.length > maxLoggedLength ? `${text.slice(0, maxLoggedLength)}...` : text
     this.#server.log.warn(
       { event: 'messages.unhandled' },
-      `kid ${kid} sends messages by process.send that nobody takes: ${start}`,
+      `kid ${kid} calls process.send, but there is no listener: ${start}`,
     )
   }
 }

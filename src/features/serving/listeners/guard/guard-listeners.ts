@@ -47,7 +47,7 @@ function tamperingLogLine({ done, code }: TamperReport, address: string): LogLin
     .map((each) => tamperingDescriptions[each] ?? `had its ${each} changed`)
     .join(', ')
   const outcome = code === undefined ? 'this was repaired' : 'this cannot be repaired'
-  const text = `some kid has meddled with the listener ${address}: the socket that all kids share ${changes}; ${outcome}`
+  const text = `a kid has tampered with the listener ${address}: the socket that all kids share ${changes}; ${outcome}`
   return ['error', { event: 'listener.tampered', done, code }, text]
 }
 

@@ -66,7 +66,7 @@ export function withTlsHandshake(
     const socket = plain as ConnectionSocket
     const logFailure = (reason: string) => {
       const event = 'preforkd.tls.handshake_failed'
-      const message = `no TLS with a client: ${reason}`
+      const message = `TLS handshake failed: ${reason}`
       kid.log.debug({ event }, message)
       if (reason !== disconnectedMessage) notice.countRefusal(kid, event, message)
     }

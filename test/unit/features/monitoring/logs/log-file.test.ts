@@ -184,7 +184,7 @@ test('log file: if reopening fails, logging continues in the old file with the r
   const messages = readFileSync(`${path}.1`, 'utf8').trimEnd().split('\n')
   t.strictSame(
     messages.map((line) => JSON.parse(line).msg),
-    [`goes on with the old log file: logFile ${path} cannot be used: it is a directory`, 'on'],
+    [`still writing to the old log file: logFile ${path} cannot be used: it is a directory`, 'on'],
   )
 })
 

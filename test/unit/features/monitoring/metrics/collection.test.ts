@@ -94,7 +94,7 @@ test('shareMetrics: sends metrics at startup, on request and at exit, one report
   t.equal(await countAfter(() => pending[1]?.resolve()), 2, 'queued requests share one report')
   t.equal(await countAfter(request), 3)
   await countAfter(() => pending[2]?.reject(new Error('closed')))
-  t.strictSame(lines, ['warn: the parent does not know the metrics: this kid could not send them'])
+  t.strictSame(lines, ['warn: could not send the metrics to the parent'])
   t.equal(await countAfter(() => [...exitHooks].map((hook) => hook())), 4)
 })
 

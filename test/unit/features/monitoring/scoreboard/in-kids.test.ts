@@ -25,8 +25,8 @@ import { createFakeSlot } from '../../../kid/runtime/fake-slot.js'
 function startKid(t: Test, protocol: string, slowAfter?: number) {
   const path = join(shortTempDirectory(t), 'entry')
   writeFileSync(path, Buffer.alloc(entryFileSize))
-  const cardFd = openSync(path, 'r+')
-  const settings = { cardFd, slowAfter, serves: { kind: 'handler', protocol } }
+  const scoreboardFd = openSync(path, 'r+')
+  const settings = { scoreboardFd, slowAfter, serves: { kind: 'handler', protocol } }
   const [serverCount, requestCount] = [serverHooks.length, requestObservers.length]
   t.teardown(() => void requestObservers.splice(requestCount))
   const { parking } = createFakeSlot()
@@ -36,7 +36,7 @@ function startKid(t: Test, protocol: string, slowAfter?: number) {
     connections: { parking },
     loop: { reportFailure: () => {} },
   } as unknown as KidProcess)
-  t.throws(() => fstatSync(cardFd), { code: 'EBADF' }, 'the app does not inherit the file')
+  t.throws(() => fstatSync(scoreboardFd), { code: 'EBADF' }, 'the app does not inherit the file')
   for (const monitor of process.listeners('uncaughtExceptionMonitor').slice(monitorCount)) {
     process.off('uncaughtExceptionMonitor', monitor)
   }

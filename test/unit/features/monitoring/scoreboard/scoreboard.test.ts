@@ -28,8 +28,8 @@ function setUp(t: Test) {
     const process = { pipes: {} } as KidProcess
     const part = scoreboard.createKidResource(spec, process)
     t.teardown(() => exit(number))
-    const settings = (part?.settings as (() => { cardOffset?: number }) | undefined)?.()
-    return { fd: part?.fds?.cardFd as number, settings, journal: process.pipes?.journal }
+    const settings = (part?.settings as (() => { scoreboardOffset?: number }) | undefined)?.()
+    return { fd: part?.fds?.scoreboardFd as number, settings, journal: process.pipes?.journal }
   }
   const sampleAfter = (ms: number) => {
     clock.advance(ms)
@@ -45,11 +45,11 @@ const identity = (number: number) => ({ number, index: number - 1, pid: 100 + nu
 test("Scoreboard: cluster workers share their primary's file, which closes when the last one exits", async (t) => {
   const { scoreboard, spawn, exit } = setUp(t)
   const { fd, settings } = spawn(1, { isPrimary: true })
-  t.strictSame(settings, { sharedWithWorkers: ['cardFd'] })
+  t.strictSame(settings, { sharedWithWorkers: ['scoreboardFd'] })
   t.strictSame(spawn(8).settings, {})
   t.equal(spawn(9, {}, { serves: { kind: 'server' } }).fd, undefined, 'a foreign kid has no file')
   t.equal(spawn(10, { workerOf: 9 }).settings, undefined)
-  const spawnWorker = (number: number) => spawn(number, { workerOf: 1 }).settings?.cardOffset
+  const spawnWorker = (number: number) => spawn(number, { workerOf: 1 }).settings?.scoreboardOffset
   t.strictSame([spawnWorker(2), spawnWorker(3)], [65_536, 131_072])
   t.equal(scoreboard.readTotals(), undefined)
 

@@ -146,7 +146,7 @@ for (const [what, env, expected] of [
   [
     'is missing',
     { NOTIFY_SOCKET: '/no/such/socket' },
-    /^warn: .* was not told: sending READY=1 failed with ENOENT$/,
+    /^warn: could not notify .*: sending READY=1 failed with ENOENT$/,
   ],
   ['started a wrapper', { SYSTEMD_EXEC_PID: '1' }, /^warn: systemd listens to process 1 only/],
   ['started us', { SYSTEMD_EXEC_PID: `${process.pid}` }, /^$/],

@@ -76,7 +76,10 @@ test('warm-up: a failure only logs a warning', async (t) => {
   t.teardown(() => Reflect.deleteProperty(performance, 'now'))
   for (const [service, options, reason] of table) {
     const { lines } = await warmUp(t, service, options)
-    t.strictSame(lines, reason ? [`warn: its first requests may be slow: ${reason}`] : [])
+    t.strictSame(
+      lines,
+      reason ? [`warn: the warm-up failed, so the first requests may be slow: ${reason}`] : [],
+    )
   }
   t.equal(process.listenerCount('uncaughtException'), listenerCount, 'later errors end the kid')
 })

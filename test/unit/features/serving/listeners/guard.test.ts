@@ -289,8 +289,8 @@ test('guardListeners: logs tampering with a listener, and stops the server only 
     feature.onEvent?.(event as never)
   }
   t.strictSame(server.takeLines(), [
-    'error: some kid has meddled with the listener : the socket that all kids share was set to blocking mode; this was repaired',
-    `error: some kid has meddled with the listener ${address}: the socket that all kids share had its backlog changed; this cannot be repaired`,
+    'error: a kid has tampered with the listener : the socket that all kids share was set to blocking mode; this was repaired',
+    `error: a kid has tampered with the listener ${address}: the socket that all kids share had its backlog changed; this cannot be repaired`,
   ])
   t.match(failures.join('\n'), /^listening again at \S+ failed with EINVAL .*$/)
 })

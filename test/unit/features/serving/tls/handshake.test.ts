@@ -59,7 +59,7 @@ async function serve(t: Test, pair: CertificatePair, { parks = true, ca = '' } =
   })
   const log = {
     info() {},
-    debug: (_: object, line: string) => seen.log.push(line.replace('no TLS with a client: ', '')),
+    debug: (_: object, line: string) => seen.log.push(line.replace('TLS handshake failed: ', '')),
   }
   const { address, connections } = await startAccepting(t, anyPath(t), {
     kid: () => ({ log, [slotKey]: slot }) as never,
@@ -293,7 +293,7 @@ test(
     const log = { debug: (_: object, line: string) => events.push(line) }
     for (const number of [0, 1])
       await handler?.(new Socket().destroy(), { listener: { number }, log } as never)
-    t.strictSame(events, ['plain', 'no TLS with a client: it disconnected'])
+    t.strictSame(events, ['plain', 'TLS handshake failed: it disconnected'])
     await t.rejects(async () => attachWith({ ...pem, key: 'none' }).wrapHandler?.(() => {}), {
       message: /^Node.js rejected the certificates: /,
     })

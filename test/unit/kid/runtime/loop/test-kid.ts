@@ -85,6 +85,8 @@ export class TestConnection implements ServedConnection {
   setActivity(members: Partial<ConnectionActivity> = {}): void {
     this.slot.activity = {
       isSequential: true,
+      isIdleKeepAlive: false,
+      idleSince: undefined,
       isAppWorking: () => false,
       onLeak: () => {},
       responseKind: () => undefined,

@@ -88,7 +88,7 @@ test('cluster relay: drops the messages of a primary that has forked', async (t)
 })
 
 test('cluster relay: warns once about a message without recipients', async (t) => {
-  const warning = 'kid 2 sends messages by process.send that nobody takes: '
+  const warning = 'kid 2 calls process.send, but there is no listener: '
   for (const [length, excerpt] of [
     [58, `"${'x'.repeat(58)}"`],
     [59, `"${'x'.repeat(59)}...`],
