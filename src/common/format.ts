@@ -1,4 +1,4 @@
-/** Formats counts, durations, percentages and sizes for people. Pure. */
+/** Formats counts, times, durations, percentages and sizes for people. Pure. */
 
 /**
  * Each unit, with the value from which the next one takes over. `short` is its name in a table.
@@ -22,6 +22,13 @@ export function formatDuration(ms: number, style?: 'short' | 'seconds'): string 
   const unit = timeUnits.find((each) => wholeSecondsMs < each.limit * each.ms) ?? dayUnit
   if (style === 'short') return `${Math.floor(wholeSecondsMs / unit.ms)}${unit.short}`
   return ms < 999.5 ? `${formatRounded(ms)} ms` : `${formatRounded(ms / unit.ms)} ${unit.name}`
+}
+
+/** Formats a timestamp as local time, with the date if it is 12 hours away or more. */
+export function formatTimestamp(at: number, now = Date.now()): string {
+  const iso = new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString()
+  const time = iso.slice(11, 19)
+  return Math.abs(now - at) < 43_200_000 ? time : `${iso.slice(0, 10)} ${time}`
 }
 
 /**

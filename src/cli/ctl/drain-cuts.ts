@@ -42,7 +42,7 @@ export class RunningRequestsNotice {
     const reloadAgeMs = performance.now() - this.#startedAt
     const isDue = (drainedMs: number) => drainedMs >= shortDrainWaitMs && drainedMs <= reloadAgeMs
     const kids = draining.filter(
-      ({ kid, active = 0, drainedMs = 0 }) =>
+      ({ kid, active, drainedMs }) =>
         active > 0 && isDue(drainedMs) && !this.#reportedKids.has(kid),
     )
     if (kids.length === 0) return
@@ -58,12 +58,12 @@ const leaveTimeoutHint =
 
 /** One line for each kid. */
 export function describeRunningRequests(kids: readonly DrainingKid[]): string[] {
-  const lines = kids.slice(0, maxNamedKids).map(({ kid, leftMs, active = 0, label }) => {
+  const lines = kids.slice(0, maxNamedKids).map(({ kid, leftMs, active, label }) => {
     const requests = label ? escapeInvisibleCharacters(label) : pluralize(active, 'connection')
     return `old kid ${kid} has ${Math.round(leftMs / 1_000)} s left to finish ${requests}`
   })
   const others = kids.slice(maxNamedKids)
-  const otherCount = others.reduce((sum, { active = 0 }) => sum + active, 0)
+  const otherCount = others.reduce((sum, { active }) => sum + active, 0)
   if (others.length > 0)
     lines.push(
       `and ${pluralize(otherCount, 'connection')} in ${pluralize(others.length, 'more old kid')}`,

@@ -9,6 +9,7 @@ import {
   formatDuration,
   formatPercent,
   formatRounded,
+  formatTimestamp,
   pluralize,
 } from '../../common/format.js'
 import type { KidInspection } from '../../features/admin/inputs.js'
@@ -30,7 +31,6 @@ import {
   countServed,
   countWaitingClients,
   formatLatency,
-  formatTimestamp,
   getShownState,
   newestFirstExplanation,
 } from './format.js'
@@ -93,7 +93,7 @@ function pastFailureLines(report: StatusResponse): StatusLine[] {
   const { reloads, crashes, counters } = report
   return [
     ...(reloads[0]?.ok === false ? [generationLine(report)] : []),
-    ...(crashes?.last === undefined ? [] : crashLines(report)),
+    ...(crashes.last === undefined ? [] : crashLines(report)),
     ...lostLogLines(counters.logDropped),
   ]
 }
@@ -214,7 +214,6 @@ function memoryText(report: StatusResponse): string {
 }
 
 function crashLines({ crashes, now }: StatusResponse): StatusLine[] {
-  if (crashes === undefined) return []
   const { count, last } = crashes
   if (last === undefined) return [['crashes', 'none']]
   const { message } = last
@@ -227,7 +226,7 @@ function crashLines({ crashes, now }: StatusResponse): StatusLine[] {
 const maxListedErrorLength = 60
 
 function lastCrashText({ crashes, now }: StatusResponse): string {
-  const lastCrash = crashes?.last
+  const lastCrash = crashes.last
   if (lastCrash === undefined) return '-'
   const error = lastCrash.message || `ended ${lastCrash.how}`
   const shortError =
@@ -313,7 +312,7 @@ export function kidColumns(now: number, kids: readonly KidReport[]): Column<KidR
   ]
 }
 
-/** Empty for a server of an earlier release, and in any response but that to `ctl kids`. */
+/** Only the response to `ctl kids` has them. */
 function formatClients({ clients = [] }: KidReport & Partial<KidWithClients>): string {
   return clients
     .map(({ address, count }) => (count === 1 ? address : `${address} (${count})`))
@@ -345,15 +344,12 @@ export function formatKidDetails(kid: KidDetails, now = Date.now()): string {
   ].join('')
 }
 
-/**
- * The server's response to `ctl stack`. Older servers omit the reason why an inspector did not
- * open.
- */
+/** The server's response to `ctl stack`. */
 export type StackReport = NonNullable<KidInspection['lastResult']> &
-  Partial<Pick<KidInspection, 'whyClosed'>>
+  Pick<KidInspection, 'whyClosed'>
 
 /** One stack frame per line, innermost first. */
-export function formatStackReport({ stack, call, whyClosed = '' }: StackReport): string {
+export function formatStackReport({ stack, call, whyClosed }: StackReport): string {
   if (stack.length > 0) return stack.map((frame) => `${frame}\n`).join('')
   if (call !== '') return `not running JavaScript: it was ${call}\n`
   return whyClosed === ''
@@ -425,7 +421,7 @@ export function countRestarts(
   members: readonly ListMemberReport[],
 ): number {
   const member = members.find(({ pid }) => pid === report.pid)
-  const { afterStart = 0, finished = 0 } = report.crashes ?? {}
+  const { afterStart = 0, finished = 0 } = report.crashes
   const replacedCount = report.schedule === undefined ? afterStart + finished : 0
   return report.reloadsDone + replacedCount + (member?.restarts ?? 0)
 }
@@ -466,7 +462,7 @@ export function formatServerList(
       {
         title: 'crashes',
         isRightAligned,
-        text: ifRunning(({ crashes }) => `${crashes?.count ?? '-'}`),
+        text: ifRunning(({ crashes }) => `${crashes.count}`),
       },
       { title: 'last crash', text: ifRunning(lastCrashText) },
       {

@@ -4,13 +4,6 @@ import { formatDuration } from '../../common/format.js'
 import type { KidReport } from '../../features/admin/report/report.js'
 import type { StatusResponse } from './status-response.js'
 
-/** Formats a timestamp as local time, with the date if it is 12 hours away or more. */
-export function formatTimestamp(at: number, now = Date.now()): string {
-  const iso = new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString()
-  const time = iso.slice(11, 19)
-  return Math.abs(now - at) < 43_200_000 ? time : `${iso.slice(0, 10)} ${time}`
-}
-
 /** The note that `status` and `top` show while kids serve the newest request first. */
 export const newestFirstExplanation =
   'clients are giving up, so the newest requests are served first'

@@ -1,8 +1,7 @@
 /** Formats a scheduled job's runs for `status` and `list`. Pure. */
 
-import { formatDuration } from '../../common/format.js'
+import { formatDuration, formatTimestamp } from '../../common/format.js'
 import type { RunResult, ScheduleReport } from '../../parent/reporting/feature-stats.js'
-import { formatTimestamp } from './format.js'
 
 /** `ok at 03:00:00`, `failed with exit code 2 at 03:00:00`, or `-`. */
 export function lastRunText({ lastRun }: ScheduleReport, now: number): string {

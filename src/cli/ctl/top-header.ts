@@ -151,7 +151,7 @@ function failureSpans(
     { text: `${counters.gaveUp} abandoned`, style: hasGrown('gaveUp') ? 'late' : undefined },
     `${counters.cut} cut`,
     pluralize(killCount, 'kill'),
-    ...(crashes?.count ? [`${crashes.count} crashed`] : []),
+    ...(crashes.count ? [`${crashes.count} crashed`] : []),
     `parent ${formatBytes(rss, 'short')}, ${formatPercent(load)}`,
   ]
 }

@@ -1,17 +1,16 @@
 /** The page's banner, with current and recent problems. */
 
-import { countWaiting, isOverloaded, lastIncreaseAt, recentIncrease, type Status } from './data.js'
-import { $, el, pairChildren, setText } from './dom.js'
-import { recentKillTimes } from './events.js'
+import { formatDuration, formatTimestamp, pluralize } from '../../../common/format.js'
 import {
-  failureCause,
-  formatAge,
-  formatDateTime,
-  formatNumber,
-  formatTime,
-  pluralize,
+  countWaiting,
+  isOverloaded,
+  lastIncreaseAt,
+  recentIncrease,
   recentMs,
-} from './format.js'
+  type Status,
+} from './data.js'
+import { $, el, formatNumber, pairChildren, setText } from './dom.js'
+import { failureCause, recentKillTimes } from './events.js'
 
 interface Alert {
   readonly kind: 'bad' | 'warn'
@@ -24,7 +23,7 @@ export function collectAlerts(status: Status): Alert[] {
   const add = (kind: Alert['kind'], text: string) => alerts.push({ kind, text })
   alerts.push(...status.findings)
   if (isOverloaded(status)) {
-    const time = formatAge(status.now - status.overloadToldSince)
+    const time = formatDuration(status.now - status.overloadToldSince, 'short')
     if (status.newestFirst)
       add(
         'bad',
@@ -39,8 +38,9 @@ export function collectAlerts(status: Status): Alert[] {
   }
   const blocked = status.kids.filter(({ blockedSince }) => blockedSince)
   if (blocked.length > 0) {
-    const longest = formatAge(
+    const longest = formatDuration(
       status.now - Math.min(...blocked.map(({ blockedSince = 0 }) => blockedSince)),
+      'short',
     )
     add(
       'warn',
@@ -55,14 +55,14 @@ export function collectAlerts(status: Status): Alert[] {
   if (last && !last.ok)
     add(
       'warn',
-      `The last reload failed at ${formatTime(last.at)}, and generation ${status.generation} is still serving${last.reason ? `: ${failureCause(last.reason)}` : '.'}`,
+      `The last reload failed at ${formatTimestamp(last.at)}, and generation ${status.generation} is still serving${last.reason ? `: ${failureCause(last.reason)}` : '.'}`,
     )
   return alerts.sort((one, other) => Number(other.kind === 'bad') - Number(one.kind === 'bad'))
 }
 
 const describeRecent = (number: number, what: string, last: number) =>
   number > 0
-    ? `${pluralize(number, what)}, ${number === 1 ? '' : 'most recently '}at ${formatTime(last)}.`
+    ? `${pluralize(number, what)}, ${number === 1 ? '' : 'most recently '}at ${formatTimestamp(last)}.`
     : ''
 
 /** Recent kills and crashes share one alert with the connections that they have lost. */
@@ -77,12 +77,11 @@ function describeDeaths(status: Status): string {
     .join(' ')
 }
 
-export const hasRecentCrash = ({ now, crashes }: Status) =>
-  now - (crashes?.last?.at ?? 0) < recentMs
+export const hasRecentCrash = ({ now, crashes }: Status) => now - (crashes.last?.at ?? 0) < recentMs
 
 /** Summarizes crashes. The error message is reported only with `statusFull`. */
 export function describeCrashes({ crashes, now }: Status): string {
-  if (!crashes?.last) return ''
+  if (!crashes.last) return ''
   const { count: number, last } = crashes
   const all =
     number === 1
@@ -90,7 +89,7 @@ export function describeCrashes({ crashes, now }: Status): string {
       : `${formatNumber(number)} crashes since startup, most recently at`
   const { at, kid, how, message } = last
   const cause = how ? `. Kid ${kid} ended ${how}` : ''
-  return `${all} ${formatDateTime(at, now)}${cause}${message ? `: ${message}` : '.'}`
+  return `${all} ${formatTimestamp(at, now)}${cause}${message ? `: ${message}` : '.'}`
 }
 
 export function renderBanner(kind: string, text: string, alerts: readonly Alert[]): void {

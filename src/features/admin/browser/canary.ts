@@ -1,8 +1,8 @@
 /** The page's section on a running canary. */
 
+import { formatBytes, formatDuration, formatPercent } from '../../../common/format.js'
 import type { Status } from './data.js'
-import { $, renderTable, setAttribute, setText } from './dom.js'
-import { durationParts, formatAge, formatNumber, formatPercent, sizeParts } from './format.js'
+import { $, formatNumber, renderTable, setAttribute, setText } from './dom.js'
 
 /** Compares both releases. The 3 s reload check is not shown: it would only make the page jump. */
 export function renderCanary({ canary, now }: Status): void {
@@ -12,19 +12,19 @@ export function renderCanary({ canary, now }: Status): void {
   const elapsedMs = since ? now - since : 0
   setText(
     $('canary-title'),
-    `Canary: generation ${canary.new.generation} ${since ? `has run for ${formatAge(elapsedMs)}, ${formatAge(durationMs - elapsedMs)} left` : 'is starting'}`,
+    `Canary: generation ${canary.new.generation} ${since ? `has run for ${formatDuration(elapsedMs, 'short')}, ${formatDuration(durationMs - elapsedMs, 'short')} left` : 'is starting'}`,
   )
   setAttribute($('canary-time'), 'value', Math.min(1, elapsedMs / durationMs).toFixed(3))
-  const time = (value: number | null) => (value == null ? '\u2013' : durationParts(value).join(' '))
+  const time = (value: number | null) => (value == null ? '\u2013' : formatDuration(value))
   const row = (name: string, each: typeof canary.new) => [
     `${name}, generation ${each.generation}`,
     each.kids,
     formatNumber(each.requests),
-    each.requests ? `${formatPercent(each.errorRate)} %` : '\u2013',
+    each.requests ? formatPercent(each.errorRate, 2) : '\u2013',
     each.crashes,
     time(each.p50),
     time(each.p99),
-    each.rssPerKid ? sizeParts(each.rssPerKid).join(' ') : '\u2013',
+    each.rssPerKid ? formatBytes(each.rssPerKid) : '\u2013',
   ]
   renderTable(
     'releases',

@@ -1,10 +1,28 @@
 /** The page's charts. They share one time range and one cursor. */
 
+import { formatDuration, formatTimestamp } from '../../../common/format.js'
 import type { StatusSample } from '../report/samples.js'
-import { findIncreases, minuteSamples, type Status, samples } from './data.js'
-import { $, type Column, el, pairChildren, renderTable, setAttribute, setText, svg } from './dom.js'
+import {
+  findIncreases,
+  hourMs,
+  minuteMs,
+  minuteSamples,
+  recentMs,
+  type Status,
+  samples,
+} from './data.js'
+import {
+  $,
+  type Column,
+  el,
+  formatNumber,
+  pairChildren,
+  renderTable,
+  setAttribute,
+  setText,
+  svg,
+} from './dom.js'
 import { type Overload, recentOverloads } from './events.js'
-import { formatAge, formatNumber, formatTime, hourMs, minuteMs, recentMs } from './format.js'
 
 type Point = readonly [time: number, value: number]
 
@@ -97,9 +115,8 @@ export function renderCharts({ now, startedAt, requests }: Status): void {
   const minutes = Math.max(1, Math.ceil(Math.min(recentMs, now - startedAt) / minuteMs))
   setText($('recent'), minutes === 1 ? 'Last minute' : `Last ${minutes} minutes`)
   chartRangeMs = isDayView ? Math.min(24 * hourMs, Math.max(hourMs, age)) : minutes * minuteMs
-  const formatSpan = isDayView || minutes === 1 ? formatAge : (ms: number) => `${ms / minuteMs} min`
   for (const [at, part] of [chartRangeMs, chartRangeMs / 2].entries())
-    setText($('times').children[at], `${formatSpan(part)} ago`)
+    setText($('times').children[at], `${formatDuration(part)} ago`)
   setAttribute($('charts'), 'aria-valuemin', -chartRangeMs / 1000)
   // Samples come once a second or once a minute; this allows for late ones.
   const maxGapMs = isDayView ? 2.5 * minuteMs : 15_000
@@ -199,7 +216,7 @@ function renderCursor(): void {
   const readings = series.map(({ title, points }, at) => {
     const point = points.findLast(([time]) => time <= moment + 500)
     const isKnown = point && moment - point[0] < maxGapMs
-    const text = `${cursorAgoMs === undefined ? '' : `${formatTime(moment)}\u2002`}${isKnown ? formatNumber(point[1]) : '\u2013'}`
+    const text = `${cursorAgoMs === undefined ? '' : `${formatTimestamp(moment)}\u2002`}${isKnown ? formatNumber(point[1]) : '\u2013'}`
     const figure = $('charts').children[at]
     setText(figure?.querySelector('b'), text)
     figure
@@ -213,7 +230,7 @@ function renderCursor(): void {
   setAttribute($('charts'), 'aria-valuenow', -Math.round((cursorAgoMs ?? 0) / 1000))
   $('charts').setAttribute(
     'aria-valuetext',
-    `${cursorAgoMs === undefined ? 'now' : formatTime(moment)}: ${readings.join(', ')}`,
+    `${cursorAgoMs === undefined ? 'now' : formatTimestamp(moment)}: ${readings.join(', ')}`,
   )
 }
 

@@ -2,7 +2,12 @@
 
 import type { KidReport, OptionReport, oldestConnections, ServerReport } from '../report/report.js'
 import type { StatusSample } from '../report/samples.js'
-import { hourMs, recentMs, sum } from './format.js'
+
+export const minuteMs = 60_000
+export const recentMs = 10 * minuteMs
+export const hourMs = 60 * minuteMs
+
+export const sum = (numbers: readonly number[]) => numbers.reduce((all, each) => all + each, 0)
 
 /** Without `statusFull`, the server leaves these fields out. */
 type Redacted<Report, Field extends keyof Report> = Omit<Report, Field> &

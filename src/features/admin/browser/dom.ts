@@ -1,11 +1,16 @@
 /** Updates the page's elements in place, which keeps the layout and the user's selection. */
 
+import { formatRounded } from '../../../common/format.js'
+
 export type Cell = string | number | undefined
 
 /** The class `n` aligns numbers, and `t` keeps times on one line. */
 export type Column = readonly [title: string, kind?: 'n' | 't']
 
 type Attributes = Readonly<Record<string, string | number | boolean>>
+
+/** Rounds a figure, and separates its thousands. */
+export const formatNumber = (value: number) => Number(formatRounded(value)).toLocaleString('en')
 
 /** Finds an element of page.html. */
 export const $ = (id: string) => document.getElementById(id) as HTMLElement

@@ -2,9 +2,10 @@
  * The page's events. Routine starts and exits of kids are frequent, so they have their own list.
  */
 
+import { formatTimestamp, pluralize } from '../../../common/format.js'
 import type { PreforkerEvents } from '../../../parent/reporting/events.js'
+import { hourMs, minuteMs, recentMs } from './data.js'
 import { $, el, isCollapsed, pairChildren, setTexts } from './dom.js'
-import { failureCause, formatDateTime, hourMs, minuteMs, pluralize, recentMs } from './format.js'
 
 type EventKind =
   | 'ready'
@@ -57,6 +58,8 @@ export function recentKillTimes(now: number): readonly number[] {
   killTimes = killTimes.filter((at) => at > now - recentMs)
   return killTimes
 }
+
+export const failureCause = (reason: string) => reason.replace(/^reload failed: /, '')
 
 /** Kids that the parent has killed, until they have exited. */
 const killed = new Set<number>()
@@ -137,7 +140,7 @@ export function renderEvents(): void {
     )) {
       item.className = row.kind || 'usual'
       const icon = { bad: '\u2715', warn: '!' }[row.kind]
-      setTexts(item.children, [formatDateTime(row.at, Date.now()), icon, formatEventRow(row)])
+      setTexts(item.children, [formatTimestamp(row.at, Date.now()), icon, formatEventRow(row)])
     }
   }
 }

@@ -1,9 +1,18 @@
 /** The page's section on kids. */
 
+import { formatBytes, formatDuration, formatPercent, pluralize } from '../../../common/format.js'
 import { describeCrashes, hasRecentCrash } from './alerts.js'
 import { hasSlotLimit, type Kid, type Status } from './data.js'
-import { $, el, pairChildren, renderTable, setAttribute, setText, setTexts } from './dom.js'
-import { durationParts, formatAge, formatNumber, pluralize, sizeParts } from './format.js'
+import {
+  $,
+  el,
+  formatNumber,
+  pairChildren,
+  renderTable,
+  setAttribute,
+  setText,
+  setTexts,
+} from './dom.js'
 
 /** The state to display. `ordered` and `late` usually last milliseconds, so they count as busy. */
 function displayState({ state, held, blockedSince }: Kid): keyof typeof stateLabels {
@@ -29,10 +38,7 @@ const stateLabel = (kid: Kid) => stateLabels[displayState(kid)]
 /** Returns [utilization, delay]. Only preforkd's own kids report them. */
 const eventLoopParts = ({ eventLoop }: Kid) =>
   eventLoop
-    ? [
-        `${Math.round(eventLoop.utilization * 100)}\u00A0%`,
-        durationParts(eventLoop.delay).join('\u00A0'),
-      ]
+    ? [formatPercent(eventLoop.utilization), formatDuration(eventLoop.delay).replace(' ', '\u00A0')]
     : ['', '']
 
 const describeEventLoop = (kid: Kid) =>
@@ -49,8 +55,8 @@ const describeKid = (kid: Kid) =>
     formatKidRate(kid),
     kid.slots > 1 &&
       (hasSlotLimit(kid) ? `${kid.held} of ${kid.slots} slots` : `${kid.held} in progress`),
-    kid.rss > 0 && sizeParts(kid.rss).join(' '),
-    `${Math.round(kid.load * 100)} % CPU`,
+    kid.rss > 0 && formatBytes(kid.rss),
+    `${formatPercent(kid.load)} CPU`,
     `${pluralize(countServed(kid), kid.requests ? 'request' : 'connection')} done`,
     kid.failed && `${formatNumber(kid.failed)}\u00A0failed`,
   ]
@@ -77,7 +83,7 @@ export function renderKids(status: Status): void {
   renderKidDetails(status.now)
   setText($('crashes'), describeCrashes(status))
   // A recent crash is in the banner.
-  $('crashes').hidden = !status.crashes?.last || hasRecentCrash(status)
+  $('crashes').hidden = !status.crashes.last || hasRecentCrash(status)
   renderKidTable(status)
 }
 
@@ -145,14 +151,14 @@ function renderKidTable(status: Status): void {
     kids.map((kid) => [
       kid.number,
       stateLabel(kid),
-      formatAge(status.now - kid.since),
+      formatDuration(status.now - kid.since, 'short'),
       ...eventLoopParts(kid),
       formatHeld(kid),
       kid.parked,
       countServed(kid),
       kid.failed ?? '',
-      kid.rss ? sizeParts(kid.rss).join(' ') : '',
-      `${Math.round(kid.load * 100)} %`,
+      kid.rss ? formatBytes(kid.rss) : '',
+      formatPercent(kid.load),
       kid.label,
     ]),
     'There are no kids.',
@@ -173,7 +179,7 @@ function renderKidDetails(now = Date.now()): void {
   setText(
     $('kid'),
     kid
-      ? `Kid ${kid.number}: ${stateLabel(kid)} for ${formatAge(now - kid.since)}, ${[describeKid(kid), describeEventLoop(kid)].filter(Boolean).join(', ')}${kid.label ? `. ${kid.label}` : ''}`
+      ? `Kid ${kid.number}: ${stateLabel(kid)} for ${formatDuration(now - kid.since, 'short')}, ${[describeKid(kid), describeEventLoop(kid)].filter(Boolean).join(', ')}${kid.label ? `. ${kid.label}` : ''}`
       : hint,
   )
   $('kid').hidden = !kid && hint === ''

@@ -1,12 +1,12 @@
 /** The status page's script, which the build inlines into page.html. It polls, and renders. */
 
+import { formatDuration, formatTimestamp } from '../../../common/format.js'
 import { collectAlerts, renderBanner } from './alerts.js'
 import { renderCanary } from './canary.js'
 import { isDayView, listenForChartInput, renderCharts } from './charts.js'
 import { fetchReports, type Status } from './data.js'
-import { $, type Column, renderTable, setText } from './dom.js'
+import { $, type Column, formatNumber, renderTable, setText } from './dom.js'
 import { renderEvents, subscribeToEvents } from './events.js'
-import { formatAge, formatNumber, formatTime } from './format.js'
 import { listenForKidSelection, renderKids } from './kids.js'
 import { renderRequests } from './requests.js'
 import { renderStats } from './stats.js'
@@ -25,8 +25,8 @@ function renderStatus(status: Status): void {
     status.name && `server ${status.name}`,
     status.url ?? 'address hidden without statusFull',
     status.url !== '' && `overload mode ${status.overloadMode}`,
-    `up for ${formatAge(status.now - status.startedAt)}`,
-    `generation ${status.generation} for ${formatAge(status.now - status.generationSince)}`,
+    `up for ${formatDuration(status.now - status.startedAt, 'short')}`,
+    `generation ${status.generation} for ${formatDuration(status.now - status.generationSince, 'short')}`,
     status.pid && `pid ${status.pid}`,
     status.version && `preforkd ${status.version}, Node.js ${status.node}`,
   ]
@@ -71,7 +71,7 @@ async function poll(): Promise<void> {
         'held',
         [['Age', 't'], ['Kid', 'n'], ['Count', 'n'], ['Activity']],
         connections.map((each) => [
-          formatAge(status.now - each.since),
+          formatDuration(status.now - each.since, 'short'),
           each.kid,
           each.count,
           each.label,
@@ -87,7 +87,7 @@ async function poll(): Promise<void> {
     renderBanner('bad stale', 'No response', [
       {
         kind: 'bad',
-        text: `The server has not responded since ${formatTime(lastResponseAt)}. The data below is from that time.`,
+        text: `The server has not responded since ${formatTimestamp(lastResponseAt)}. The data below is from that time.`,
       },
     ])
     document.title = '\u2715 No response'

@@ -1,24 +1,24 @@
 /** The page's section on requests. Only HTTP and SCGI servers count them. */
 
+import { formatDuration, formatTimestamp, pluralize } from '../../../common/format.js'
 import type { Status } from './data.js'
 import { $, el, pairChildren, setAttribute, setTexts } from './dom.js'
-import { durationParts, formatDateTime, pluralize } from './format.js'
 
 /** Lists failed and slow requests. The server reports them only with `statusFull`. */
 export function renderRequests({ requests, now }: Status): void {
   const { failed = [], slow = [] } = requests ?? {}
   $('requests').hidden = failed.length + slow.length === 0
   const describeLatest = ({ at, kid, text, path }: (typeof failed | typeof slow)[number]) =>
-    `at ${formatDateTime(at, now)} by kid ${kid}${text === path ? '' : `: ${text}`}`
+    `at ${formatTimestamp(at, now)} by kid ${kid}${text === path ? '' : `: ${text}`}`
   const failures = failed.map((each) => [
     each.status,
     each.path,
-    `${pluralize(each.count, 'time')} since ${formatDateTime(each.since, now)}. The latest took ${durationParts(each.lasted).join(' ')}, ${describeLatest(each)}`,
+    `${pluralize(each.count, 'time')} since ${formatTimestamp(each.since, now)}. The latest took ${formatDuration(each.lasted)}, ${describeLatest(each)}`,
   ])
   const slowest = slow.map((each) => [
-    durationParts(each.lasted).join(' '),
+    formatDuration(each.lasted),
     each.path,
-    `${each.status || 'Completed'} ${describeLatest(each)}. Slow since ${formatDateTime(each.since, now)}`,
+    `${each.status || 'Completed'} ${describeLatest(each)}. Slow since ${formatTimestamp(each.since, now)}`,
   ])
   for (const [id, rows, emptyText] of [
     ['failed', failures, 'None.'],

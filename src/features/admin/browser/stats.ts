@@ -1,5 +1,6 @@
 /** The figures at the top of the page. */
 
+import { formatBytes, formatDuration, formatPercent, pluralize } from '../../../common/format.js'
 import {
   type Counter,
   countWaiting,
@@ -9,9 +10,9 @@ import {
   recentIncrease,
   type Status,
   samples,
+  sum,
 } from './data.js'
-import { $, type Cell, el, pairChildren, setTexts } from './dom.js'
-import { durationParts, formatNumber, formatPercent, pluralize, sizeParts, sum } from './format.js'
+import { $, type Cell, el, formatNumber, pairChildren, setTexts } from './dom.js'
 
 type Stat = readonly [
   title: string,
@@ -20,6 +21,8 @@ type Stat = readonly [
   note: string,
   severity?: string | undefined,
 ]
+
+const splitUnit = (text: string) => text.split(' ') as [value: string, unit: string]
 
 export function renderStats(status: Status): void {
   const [main, others] = buildStats(status)
@@ -83,9 +86,9 @@ function buildStats(status: Status): [main: Stat[], others: Stat[]] {
   const { memory, cores, missed = 0, loadAverage } = status.machine ?? {}
   const used: Stat = [
     'Memory',
-    ...sizeParts(status.rss + sum(kids.map(({ rss }) => rss))),
+    ...splitUnit(formatBytes(status.rss + sum(kids.map(({ rss }) => rss)))),
     memory
-      ? `${sizeParts(memory.limit - memory.used).join(' ')} of ${sizeParts(memory.limit).join(' ')} free`
+      ? `${formatBytes(memory.limit - memory.used, 'short')} of ${formatBytes(memory.limit, 'short')} free`
       : 'parent and kids',
     findingsAbout(status, 'memory')[0]?.kind,
   ]
@@ -108,7 +111,7 @@ function buildStats(status: Status): [main: Stat[], others: Stat[]] {
   const time = (title: string, value: number | null | undefined, note: string): Stat =>
     value == null
       ? [title, '\u2013', '', 'no recent requests']
-      : [title, ...durationParts(value), note]
+      : [title, ...splitUnit(formatDuration(value)), note]
   const { total, perSecond: rate, p50, p99, shareOf5xx: failed } = requests
   return [
     [
@@ -117,7 +120,7 @@ function buildStats(status: Status): [main: Stat[], others: Stat[]] {
       time('Response time, p99', p99, '1 in 100 is slower'),
       [
         'Errors (5xx)',
-        formatPercent(failed),
+        formatPercent(failed, 2).slice(0, -1),
         '%',
         'of all responses',
         failed >= 0.05 ? 'bad' : failed >= 0.01 ? 'warn' : '',

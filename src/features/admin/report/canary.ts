@@ -23,10 +23,7 @@ export interface CanaryReport extends CanaryStatus {
 
 type MeasuredKid = Pick<KidStatus, 'generation' | 'state'> & { readonly rss: number }
 
-/**
- * Returns null, not undefined, if no canary is running. That shows a client that this server
- * supports canaries.
- */
+/** Returns null if no canary is running. */
 export function buildCanaryReport(
   requests: RequestStatistics,
   canary: CanaryStatus | undefined,

@@ -25,10 +25,10 @@ export interface DrainingKid {
   readonly kid: number
   /** How long until it is killed. */
   readonly leftMs: number
-  /** How long it has been draining, and the requests that it still serves. Absent up to 0.6.0. */
-  readonly drainedMs?: number
-  readonly active?: number
-  readonly label?: string
+  /** How long it has been draining, and the requests that it still serves. */
+  readonly drainedMs: number
+  readonly active: number
+  readonly label: string
 }
 
 /** The body of `/drains`. */

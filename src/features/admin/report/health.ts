@@ -22,9 +22,8 @@ interface HealthInput {
   readonly phase: string
   readonly reloading: boolean
   readonly failing: boolean
-  /** Older releases report neither of these. */
-  readonly crashing?: boolean
-  readonly restarting?: boolean
+  readonly crashing: boolean
+  readonly restarting: boolean
   readonly kids: readonly { readonly state: string; readonly finished?: boolean }[]
   readonly listeners: readonly unknown[]
   readonly findings: readonly HealthFinding[]

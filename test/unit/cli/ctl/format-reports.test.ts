@@ -2,7 +2,6 @@
 
 import { test } from 'tap'
 import { formatCanaryHeadline, formatComparisonTable } from '../../../../src/cli/ctl/canary-text.js'
-import { formatTimestamp } from '../../../../src/cli/ctl/format.js'
 import {
   formatEventLine,
   formatKidDetails,
@@ -14,6 +13,7 @@ import {
   listenersText,
 } from '../../../../src/cli/ctl/format-reports.js'
 import { formatTable } from '../../../../src/common/columns.js'
+import { formatTimestamp } from '../../../../src/common/format.js'
 import {
   canaryReport,
   kidReport,
@@ -100,7 +100,7 @@ test('ctl kids: an unknown count of failures is a dash, or no column at all', as
   const kids = [kidReport(1, { failed: 7 }), kidReport(2, { failed: 0 }), kidReport(3)]
   const format = (shown: typeof kids) => squeeze(formatTable(kidColumns(now, shown), shown))
   t.match(format(kids), /oldest failed label\n.* 7\n.* 0\n.* -\n/)
-  t.match(format([kidReport(1)]), 'oldest label', 'an older server sends no count')
+  t.match(format([kidReport(1)]), 'oldest label', 'no kid counts its failures')
 })
 
 test('ctl kids and kid: unknown figures are dashes, and numbers are right-aligned', async (t) => {
@@ -133,12 +133,12 @@ test('ctl kids and kid: unknown figures are dashes, and numbers are right-aligne
 })
 
 test('ctl stack, listeners, requests and events: missing data is explained or left out', async (t) => {
-  t.equal(formatStackReport({ stack: ['f', 'g'], call: '' }), 'f\ng\n')
+  t.equal(formatStackReport({ stack: ['f', 'g'], call: '', whyClosed: '' }), 'f\ng\n')
   t.equal(
-    formatStackReport({ stack: [], call: 'reading' }),
+    formatStackReport({ stack: [], call: 'reading', whyClosed: '' }),
     'not running JavaScript: it was reading\n',
   )
-  t.equal(formatStackReport({ stack: [], call: '' }), 'not running JavaScript\n')
+  t.equal(formatStackReport({ stack: [], call: '', whyClosed: '' }), 'not running JavaScript\n')
   t.match(formatStackReport({ stack: [], call: '', whyClosed: 'why' }), /did not open: why\n$/)
   const listener = {
     name: 'a',
