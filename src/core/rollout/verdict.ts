@@ -1,5 +1,5 @@
 /**
- * Decides whether a new release passes, fails or could not be checked. docs/reference/reloads.md
+ * Decides whether a new release is deployed, and what is known about it. docs/reference/reloads.md
  * states the rules in one table, and docs/dev/reload-check.md gives their reasons.
  */
 
@@ -88,6 +88,7 @@ export type ReleaseAssessment =
   | 'bothCrash'
   | 'tooFewGood'
   | 'mostlyNotGood'
+  | 'noBaseline' // requests went wrong, and the old release has answered none to compare with
   | 'worseThanOld' // but not clearly enough to reject it
 
 /** An attempt may end after this time, or after this many good responses. */
@@ -112,6 +113,8 @@ const minErrorsIfOldAlsoFails = 50
 export const minCrashesToFail = 2
 /** Failure rates that differ by less count as the same. That includes none and all. */
 const failureRateMargin = 0.1
+/** The old release counts as healthy below this failure rate. */
+const maxHealthyFailureRate = 0.01
 const maxPValue = 1e-3
 
 /**
@@ -147,7 +150,8 @@ export function judgeRelease(input: VerdictInput): CanaryDecision {
   if (ageMs < durationMs) return 'wait'
   // The new release crashes, but so does the old one. Further attempts might never last long
   // enough.
-  if (candidate.crashes >= minCrashesToFail) return 'deploy'
+  if (candidate.crashes >= minCrashesToFail)
+    return ageMs < maxCheckDurationMs && looksWorseThanOld(input) ? 'wait' : 'deploy'
   if (currentAttempt === undefined) return 'wait'
   // On a busy site, the first good responses may be outnumbered by requests that are still running.
   const hasEnoughResponses =
@@ -174,14 +178,16 @@ function isOnCourseToPass(candidate: ResponseCounts): boolean {
 }
 
 export function assessRelease(evidence: CanaryEvidence): ReleaseAssessment {
-  const { candidate, countsResponses, countsConnections, guardReason } = evidence
+  const { candidate, old, countsResponses, countsConnections, guardReason } = evidence
+  const looksWorse = looksWorseThanOld(evidence)
+  if (looksWorse && countAnsweredRequests(old) > 0) return 'worseThanOld'
   if (guardReason !== undefined) return 'replacedByGuard'
   if (candidate.requests === 0) return 'noRequests'
   if (!countsResponses && !countsConnections) return 'noStatusCodes'
   if (candidate.crashes >= minCrashesToFail) return 'bothCrash'
   if (!isMostlyGood(candidate)) return 'mostlyNotGood'
   if (candidate.succeeded < minRequestsToJudge) return 'tooFewGood'
-  return looksWorseThanOld(evidence) ? 'worseThanOld' : 'passed'
+  return looksWorse ? 'noBaseline' : 'passed'
 }
 
 function isMostlyGood({ succeeded, requests }: ResponseCounts): boolean {
@@ -194,9 +200,14 @@ function findCanaryFailure(input: VerdictInput): CanaryFailure | undefined {
   const timedOut = ageMs >= minStalledMs ? candidate.timedOut : 0
   const failures = compareFailures(input)
   const comparisons = [failures, compareFailuresAndWaits(input, timedOut + candidate.stalled)]
-  const isDefaultCheck = ageMs < maxCheckDurationMs || durationMs === 0
-  if (isDefaultCheck && comparisons.some((each) => mostlyFails(each, earlierFailureRate)))
-    return 'failures'
+  // A long canary would repeat these tests too often, so it takes them only at its start and end.
+  if (ageMs < maxCheckDurationMs || ageMs >= durationMs) {
+    // Against a healthy release, less than half is enough. Not so for waits: caches may be cold.
+    const isOldHealthy =
+      earlierFailureRate === 0 && failureRateOf(failures[1]) < maxHealthyFailureRate
+    if (isOldHealthy && failsClearlyMore(failures)) return 'failures'
+    if (comparisons.some((each) => mostlyFails(each, earlierFailureRate))) return 'failures'
+  }
   // Not only good and overdue requests: clients may give up on a hanging one before it is overdue.
   const isOldServing = old.requests > old.failed + old.intentional5xx
   if (ageMs >= maxCheckDurationMs && isOldServing && comparisons.some(hasOnlyFailed))
@@ -210,13 +221,9 @@ function findCanaryFailure(input: VerdictInput): CanaryFailure | undefined {
 /** Whether the evidence so far counts against the new release. */
 function looksWorseThanOld(evidence: CanaryEvidence): boolean {
   const { candidate } = evidence
-  const failures = compareFailures(evidence)
-  // A few failures may be the start of many.
-  if (hasHigherFailureRate(failures) && candidate.succeeded < goodResponsesToEnd) return true
+  if (hasHigherFailureRate(compareFailures(evidence))) return true
   const withWaits = compareFailuresAndWaits(evidence, candidate.timedOut + candidate.overdue)
-  return [failures, withWaits].some(
-    (each) => hasHigherFailureRate(each) && failureRateOf(each[0]) >= 1 / 2,
-  )
+  return hasHigherFailureRate(withWaits) && failureRateOf(withWaits[0]) >= 1 / 2
 }
 
 type FailureComparison = readonly [candidate: TrialCounts, old: TrialCounts]
@@ -265,22 +272,21 @@ function crashesMoreOften(candidate: ReleaseStats, old: ReleaseStats): boolean {
   )
 }
 
+function failsClearlyMore(comparison: FailureComparison): boolean {
+  const [candidate, old] = comparison
+  if (candidate.failed < minRequestsToJudge || !hasHigherFailureRate(comparison)) return false
+  return fisherExactPValue(candidate, old) < maxPValue
+}
+
 function mostlyFails(comparison: FailureComparison, earlierFailureRate: number): boolean {
   const [candidate, old] = comparison
-  if (
-    candidate.failed < minRequestsToJudge ||
-    failureRateOf(candidate) <= 1 / 2 ||
-    !hasHigherFailureRate(comparison)
-  )
-    return false
+  if (failureRateOf(candidate) <= 1 / 2 || !failsClearlyMore(comparison)) return false
   // Fisher's test assumes independent requests. But a bot on a broken route, or clients that abort,
   // keep to their connections, so one release may get far more than its share of them. If all have
   // moved to the new release, only the old one's earlier responses show them.
   const isNearlyTotal =
     candidate.failed >= minErrorsIfOldAlsoFails && failureRateOf(candidate) > 1 - failureRateMargin
-  if (Math.max(failureRateOf(old), earlierFailureRate) >= failureRateMargin && !isNearlyTotal)
-    return false
-  return fisherExactPValue(candidate, old) < maxPValue
+  return isNearlyTotal || Math.max(failureRateOf(old), earlierFailureRate) < failureRateMargin
 }
 
 /** For a site whose traffic is too low for `mostlyFails`. */

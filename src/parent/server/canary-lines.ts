@@ -39,11 +39,18 @@ export function canaryAcceptedLogLine(effect: ReportedEffectOf<'canaryAccepted'>
     errors: countErrors(evidence.candidate),
   }
   const { verdict, detail } = describeCheck(evidence)
+  const isWorse = verdict === 'did worse'
   if (isPromoted)
     return [
       'info',
       { event: 'canary.promoted', ...fields },
-      `generation ${generation} was promoted: ${detail}`,
+      `generation ${generation} was promoted: ${isWorse ? 'it did worse than the old release; ' : ''}${detail}`,
+    ]
+  if (isWorse)
+    return [
+      'warn',
+      { event: 'canary.inconclusive', ...fields },
+      `generation ${generation} did worse than the old release: ${detail}`,
     ]
   if (verdict === 'passed') {
     const check = durationMs === 0 ? 'the check' : 'its canary'
@@ -62,9 +69,20 @@ export function canaryAcceptedLogLine(effect: ReportedEffectOf<'canaryAccepted'>
 
 /** What a reload knows about the release that it has deployed. */
 export interface CheckReport {
-  readonly verdict: 'passed' | 'not checked'
+  readonly verdict: 'passed' | 'did worse' | 'not checked'
   /** The counts, or why there was no check. */
   readonly detail: string
+}
+
+const verdictTexts: Record<CheckReport['verdict'], string> = {
+  passed: 'passed the check',
+  'did worse': 'did worse than the old release',
+  'not checked': 'was not checked',
+}
+
+/** Completes a sentence whose subject is the release. */
+export function summarizeCheck({ verdict, detail }: CheckReport): string {
+  return `${verdictTexts[verdict]}: ${detail}`
 }
 
 const skipReasonTexts: Record<Exclude<CheckSkipReason, 'notRequested'>, string> = {
@@ -91,6 +109,10 @@ export function describeCheck(check: CheckResult, whyNotRequested = ''): CheckRe
       : `connections: ${candidate.requests}`
   const goodName = countsConnections ? 'good connection' : 'good response'
   const good = pluralize(candidate.succeeded, goodName)
+  const guard =
+    guardReason === undefined
+      ? ''
+      : `a new kid used too much memory and was replaced (${guardReason}); `
   const assessment = assessRelease(check)
   const details: Record<ReleaseAssessment, string> = {
     passed: counts,
@@ -99,17 +121,19 @@ export function describeCheck(check: CheckResult, whyNotRequested = ''): CheckRe
         ? skipReasonTexts.noTraffic
         : `no request reached the new release (old release: ${old.requests})`,
     noStatusCodes: `only crashes can be detected for this server; ${counts}`,
-    replacedByGuard: `a new kid used too much memory and was replaced (${guardReason}); ${counts}`,
+    replacedByGuard: guard + counts,
     bothCrash: `kids of both releases crashed; ${counts}`,
     tooFewGood: `only ${good}, and it takes ${minRequestsToJudge} to pass; ${counts}`,
     mostlyNotGood:
       candidate.succeeded === 0
         ? `no ${goodName}; ${counts}`
         : `only ${good}, and it takes more than half to pass; ${counts}`,
-    worseThanOld: `it did worse than the old release, but not clearly enough to fail; ${counts}`,
+    noBaseline: `the old release answered no request to compare with; ${counts}`,
+    worseThanOld: `the check could not tell whether its code is at fault; ${guard}${counts}`,
   }
-  const verdict = assessment === 'passed' ? 'passed' : 'not checked'
-  return { verdict, detail: details[assessment] + crashes }
+  const detail = details[assessment] + crashes
+  if (assessment === 'passed') return { verdict: 'passed', detail }
+  return { verdict: assessment === 'worseThanOld' ? 'did worse' : 'not checked', detail }
 }
 
 type ComparedCounts = Pick<CanaryEvidence, 'candidate' | 'old' | 'countsConnections'>

@@ -25,6 +25,8 @@ const behaviors = {
   // Not random: among 20 requests, chance would now and then make most of them good.
   mostly503: (request, response) =>
     answerAfter(5, requestCount++ % 5 === 0 ? 200 : 503)(request, response),
+  third500: (request, response) =>
+    answerAfter(5, requestCount++ % 3 === 0 ? 500 : 200)(request, response),
   slow: answerAfter(2_000, 200),
   cached: answerAfter(100, 200),
   coldCache(request, response) {

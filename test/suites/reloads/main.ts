@@ -48,18 +48,19 @@ function longestSeconds(results: readonly ReloadResult[]): number {
   return Math.round(Math.max(...results.map(({ seconds }) => seconds)))
 }
 
-const goodVerdicts = { passed: 0, 'not checked': 0, failed: 0 }
+const goodVerdicts = { passed: 0, 'not checked': 0, 'did worse': 0, failed: 0 }
 const badVerdicts = { ...goodVerdicts }
 const scenarios = new Map<string, Scenario>()
-for (const [name, { mayBeDeployed }] of Object.entries(badReleases)) {
+for (const [name, { failsFromRate = 0 }] of Object.entries(badReleases)) {
   scenarios.set(`bad: ${name}`, async (load) => {
     const results = await runJob({ name, load, reloads: Number(values['bad-reloads']) })
     for (const { verdict } of results) badVerdicts[verdict]++
     for (const { verdict, detail } of results) {
-      if (mayBeDeployed && verdict === 'not checked') continue
+      if (load.rate < failsFromRate && verdict !== 'passed' && verdict !== 'failed') continue
       if (!detail.includes('failed the check')) throw new Error(`${verdict}: ${detail}`)
     }
-    if (results.some(({ verdict }) => verdict === 'not checked')) return 'not checked'
+    const deployed = results.find(({ verdict }) => verdict !== 'failed')
+    if (deployed !== undefined) return deployed.verdict
     return `${Math.max(...results.map(({ cost = 0 }) => cost))} (${longestSeconds(results)} s)`
   })
 }
@@ -70,7 +71,8 @@ for (const [name, { passesFromRate = Number.POSITIVE_INFINITY }] of Object.entri
     const falseAlarm = results.find(({ verdict }) => verdict === 'failed')
     if (falseAlarm !== undefined) throw new Error(falseAlarm.detail)
     for (const { verdict, detail } of results)
-      if (verdict !== 'passed') console.log(`note  ${name}; ${describeLoad(load)}: ${detail}`)
+      if (verdict !== 'passed')
+        console.log(`note  ${name}; ${describeLoad(load)}: ${verdict}: ${detail}`)
     const passedCount = results.filter(({ verdict }) => verdict === 'passed').length
     if (load.rate >= passesFromRate && passedCount < results.length)
       throw new Error(`only ${passedCount} of ${results.length} reloads passed`)
@@ -107,9 +109,10 @@ printRow(['Release', ...loads.map(describeLoad)])
 printRow(Array(loads.length + 1).fill('---'))
 for (const name of scenarios.keys())
   printRow([name, ...loads.map((load) => cells.get(`${name}; ${describeLoad(load)}`) ?? '-')])
-const { passed, failed, 'not checked': notChecked } = goodVerdicts
-console.log(`\ngood releases: ${passed} passed, ${notChecked} not checked, ${failed} false alarms`)
-console.log(
-  `bad releases: ${badVerdicts.failed} rejected, ${badVerdicts['not checked']} not checked, ${badVerdicts.passed} passed`,
-)
+const formatCounts = (counts: typeof goodVerdicts) =>
+  Object.entries(counts)
+    .map(([verdict, count]) => `${count} ${verdict}`)
+    .join(', ')
+console.log(`\ngood releases: ${formatCounts(goodVerdicts)}`)
+console.log(`bad releases: ${formatCounts(badVerdicts)}`)
 process.exit([...cells.values()].includes('FAIL') ? 1 : 0)

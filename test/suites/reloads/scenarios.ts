@@ -22,21 +22,30 @@ interface BadRelease {
   readonly behavior: string
   /** How long clients wait for a response. */
   readonly timeoutMs: number
-  /** The check cannot tell it from a good release, but must not say that it has passed. */
-  readonly mayBeDeployed?: true
+  /** Below this many requests per second, it may be deployed. It must never be said to pass. */
+  readonly failsFromRate?: number
 }
 
 export const badReleases: Record<string, BadRelease> = {
   'answers 500': { behavior: '500', timeoutMs: 60_000 },
   'answers 502': { behavior: '502', timeoutMs: 60_000 },
+  'fails a third': { behavior: 'third500', timeoutMs: 60_000, failsFromRate: 4 },
   resets: { behavior: 'reset', timeoutMs: 60_000 },
   'cuts its responses': { behavior: 'cut', timeoutMs: 60_000 },
   'sends short bodies': { behavior: 'shortBody', timeoutMs: 1_000 },
   'never ends its 500s': { behavior: 'open500', timeoutMs: 1_000 },
   'never answers, clients wait 5 s': { behavior: 'hang', timeoutMs: 5_000 },
   'never answers, clients wait 60 s': { behavior: 'hang', timeoutMs: 60_000 },
-  'never ends a body': { behavior: 'hangInBody', timeoutMs: 5_000, mayBeDeployed: true },
-  'answers 503 to 80%': { behavior: 'mostly503', timeoutMs: 60_000, mayBeDeployed: true },
+  'never ends a body': {
+    behavior: 'hangInBody',
+    timeoutMs: 5_000,
+    failsFromRate: Number.POSITIVE_INFINITY,
+  },
+  'answers 503 to 80%': {
+    behavior: 'mostly503',
+    timeoutMs: 60_000,
+    failsFromRate: Number.POSITIVE_INFINITY,
+  },
 }
 
 /** `cost` is the number of requests that clients saw fail. */
@@ -65,7 +74,7 @@ interface GoodRelease {
   readonly first: string
   /** The behaviors of the releases that follow, in turn. */
   readonly next: readonly string[]
-  /** From this many requests per second, "not checked" is an error too. */
+  /** From this many requests per second, any verdict but "passed" is an error. */
   readonly passesFromRate?: number
   /** Starts the clients that come on top of the ordinary ones. */
   addClients?(clients: Clients, rate: number): void

@@ -12,7 +12,7 @@ import { startNginx, timeoutMs } from '../sessions/rig.js'
 import { Clients } from './clients.js'
 
 export interface ReloadResult {
-  readonly verdict: 'passed' | 'not checked' | 'failed'
+  readonly verdict: ReloadReport['check']['verdict'] | 'failed'
   readonly detail: string
   readonly seconds: number
 }

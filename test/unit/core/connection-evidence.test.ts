@@ -50,7 +50,15 @@ test('judgeRelease: for connections, only failures extend a check or reject a re
     ['failures among port checks', { failed: 10, abandoned: 90 }, healthy, 100, 'failures'],
     ['old connections are long', { failed: 10 }, { open: 10 }, 100, 'failures'],
     ['old results are unknown', { failed: 10 }, { neutral: 10 }, 100, 'failures'],
-    ['most are open', { failed: 10, open: 30 }, healthy, 30_000, 'mostlyNotGood'],
+    ['a third fails', { failed: 10, good: 20 }, { good: 30 }, 100, 'failures'],
+    [
+      'a few of many open ones fail',
+      { failed: 10, open: 99 },
+      { good: 999 },
+      3_000,
+      'mostlyNotGood',
+    ],
+    ['most are open', { failed: 10, open: 30 }, healthy, 30_000, 'worseThanOld'],
     ['an outage', { failed: 20 }, { failed: 20, abandoned: 40 }, 100, 'mostlyNotGood'],
   ]
   for (const [title, candidate, old, ageMs, expected] of table)
@@ -60,13 +68,13 @@ test('judgeRelease: for connections, only failures extend a check or reject a re
 test('judgeRelease: open connections speak for the old release, but hide no outage', async (t) => {
   const table: [string, Connections, Connections, number, number, string][] = [
     ['few clients, which stay', { failed: 7 }, { open: 7 }, 30_000, 0, 'failures'],
-    ['too few failures', { failed: 4 }, { open: 4 }, 30_000, 99, 'mostlyNotGood'],
+    ['too few failures', { failed: 4 }, { open: 4 }, 30_000, 99, 'worseThanOld'],
     ['a full pool', { failed: 10 }, {}, 100, 4, 'failures'],
     ['a full pool of one', { failed: 7 }, {}, 30_000, 1, 'failures'],
     ['a full pool and a good release', { good: 20 }, {}, 100, 4, 'passed'],
     ['nothing to compare with', { failed: 7 }, {}, 30_000, 0, 'mostlyNotGood'],
     ['an outage', { failed: 20 }, { failed: 19, open: 1 }, 30_000, 99, 'mostlyNotGood'],
-    ['old programs exit with 1', { failed: 7 }, { neutral: 7 }, 30_000, 99, 'mostlyNotGood'],
+    ['old programs exit with 1', { failed: 7 }, { neutral: 7 }, 30_000, 99, 'worseThanOld'],
     ['only the old release fails', { good: 20 }, { failed: 20 }, 100, 99, 'passed'],
   ]
   for (const [title, candidate, old, ageMs, earlierOpenCount, expected] of table)

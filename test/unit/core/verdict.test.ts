@@ -89,6 +89,7 @@ test('judgeRelease: waits, deploys or rejects at each threshold of responses, er
   const crashed = { currentAttempt: undefined }
   const at = (seconds: number) => ({ ageMs: seconds * 1_000 })
   const healthy = stats(0, 100)
+  const failedEarlier = { earlierFailureRate: 1 / 32 }
   const hung = (count: number) => ({ overdue: count, stalled: count })
   const table: [string, ReleaseStats, ReleaseStats, Partial<VerdictInput>, string][] = [
     ['19 good responses', stats(0, 19), stats(0, 19), {}, 'wait'],
@@ -104,7 +105,7 @@ test('judgeRelease: waits, deploys or rejects at each threshold of responses, er
     ['no body has ended yet', waits(0, { unfinished: 9 }), healthy, at(29), 'wait'],
     [
       'streams and a few failures',
-      waits(0, { unfinished: 30, failed: 10 }),
+      waits(0, { unfinished: 99, failed: 10 }),
       healthy,
       at(30),
       'deploy',
@@ -147,8 +148,20 @@ test('judgeRelease: waits, deploys or rejects at each threshold of responses, er
     ],
     ['both releases hang', waits(0, hung(20)), waits(0, hung(20)), at(30), 'deploy'],
     ['one of three fails', stats(1, 3), healthy, at(3), 'wait'],
-    ['a minority fails', stats(10, 30), healthy, {}, 'deploy'],
-    ['exactly half fail', stats(30, 60), healthy, {}, 'wait'],
+    ['a third fails', stats(10, 30), healthy, {}, 'failures'],
+    ['a third fails, but only 9', stats(9, 30), healthy, at(29), 'wait'],
+    ['a third has failed for 30 s, but only 9', stats(9, 30), healthy, at(30), 'deploy'],
+    ['a third fails, against 0 of 26', stats(10, 30), stats(0, 26), {}, 'failures'],
+    ['a third fails, against 0 of 25', stats(10, 30), stats(0, 25), {}, 'wait'],
+    ['a third fails, against 1 of 101', stats(30, 90), stats(1, 101), {}, 'failures'],
+    ['a third fails, against 1 of 100', stats(30, 90), stats(1, 100), {}, 'wait'],
+    ['a third fails, and an old kid did', stats(30, 90), healthy, failedEarlier, 'wait'],
+    ['half fail, and an old kid did', stats(30, 60), healthy, failedEarlier, 'wait'],
+    ['over half fail, and an old kid did', stats(31, 60), healthy, failedEarlier, 'failures'],
+    ['11 % fail', stats(110, 1_000), healthy, {}, 'failures'],
+    ['10 % fail', stats(100, 1_000), healthy, {}, 'deploy'],
+    ['a third hangs', waits(60, hung(30)), healthy, at(16), 'deploy'],
+    ['clients give up on a third', waits(60, { timedOut: 30 }), healthy, at(16), 'deploy'],
     ['most fail, despite many good responses', stats(300, 500), stats(0, 500), {}, 'failures'],
     ['as bad as the old release', stats(90, 90), stats(90, 90), at(3), 'deploy'],
     ['slightly worse, on a busy site', stats(7e4, 1e5), stats(65e3, 1e5), at(3), 'deploy'],
@@ -197,6 +210,20 @@ test('judgeRelease: waits, deploys or rejects at each threshold of responses, er
       'deploy',
     ],
     [
+      'both crash, and the new one fails more',
+      stats(3, 9, { crashes: 2 }),
+      stats(0, 9, { crashes: 1 }),
+      crashed,
+      'wait',
+    ],
+    [
+      'both crash, and the new one has failed more for 30 s',
+      stats(3, 9, { crashes: 2 }),
+      stats(0, 9, { crashes: 1 }),
+      { ...crashed, ...at(30) },
+      'deploy',
+    ],
+    [
       'the old release crashes only rarely',
       stats(0, 0, { crashes: 2 }),
       stats(0, 99, { crashes: 1 }),
@@ -218,6 +245,14 @@ test('judgeRelease: waits, deploys or rejects at each threshold of responses, er
       stats(2, 2_000),
       longTrial,
       'errorRate',
+    ],
+    ['a quiet canary that fails a third', stats(10, 30), stats(0, 60), longTrial, 'wait'],
+    [
+      'that canary at its end',
+      stats(10, 30),
+      stats(0, 60),
+      { ...longTrial, ...at(600) },
+      'failures',
     ],
     ['a canary with 9 errors', stats(9, 10), stats(0, 9_000), longTrial, 'wait'],
     ['a canary, significant but small', stats(14_000, 1e7), stats(10_000, 1e7), longTrial, 'wait'],
@@ -291,8 +326,14 @@ test('assessRelease: passes a release only with 10 good responses that are the m
     [stats(6, 6), stats(6, 6), 'mostlyNotGood'],
     [waits(12, { intentional5xx: 37 }), stats(0, 9), 'mostlyNotGood'],
     [waits(12, { unfinished: 37 }), stats(0, 9), 'mostlyNotGood'],
-    [waits(12, { overdue: 37 }), stats(0, 9), 'mostlyNotGood'],
+    [waits(12, { overdue: 37 }), waits(2, { overdue: 7 }), 'mostlyNotGood'],
+    [waits(12, { overdue: 37 }), stats(0, 9), 'worseThanOld'],
     [stats(8, 18), stats(0, 9), 'worseThanOld'],
+    [stats(14, 34), stats(0, 84), 'worseThanOld'],
+    [stats(1, 4), stats(0, 9), 'worseThanOld'],
+    [stats(4, 4), stats(0, 9), 'worseThanOld'],
+    [stats(9, 30, { crashes: 2 }), stats(0, 9, { crashes: 1 }), 'worseThanOld'],
+    [stats(9, 30), stats(0, 0), 'noBaseline'],
     [stats(0, 30, { crashes: 2 }), stats(0, 9, { crashes: 1 }), 'bothCrash'],
   ]
   for (const [candidate, old, assessment] of table)
@@ -305,4 +346,22 @@ test('assessRelease: passes a release only with 10 good responses that are the m
     assessRelease({ candidate: stats(0, 9), old: emptyReleaseStats, countsResponses: false }),
     'noStatusCodes',
   )
+})
+
+test('the check neither ends early nor hides it if a release fails over 10 points more', async (t) => {
+  const release = fc
+    .record({ good: fc.nat(200), failed: fc.nat(60), crashes: fc.nat(3) })
+    .map(({ good, failed, crashes }) => stats(failed, good + failed, { crashes }))
+  const situation = fc.record({
+    ageMs: fc.nat(29_999),
+    durationMs: fc.constantFrom(0, 5_000),
+    hasNoTraffic: fc.boolean(),
+    guardReason: fc.constantFrom(undefined, 'maxRss'),
+  })
+  const property = fc.property(release, release, situation, (candidate, old, overrides) => {
+    fc.pre(candidate.failed / candidate.requests > old.failed / old.requests + 0.1)
+    const input = verdictInput(candidate, old, overrides)
+    return judgeRelease(input) !== 'deploy' && assessRelease(input) === 'worseThanOld'
+  })
+  t.doesNotThrow(() => fc.assert(property))
 })

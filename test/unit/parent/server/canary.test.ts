@@ -1,7 +1,7 @@
 /** Tests when a reload runs a canary, and what the log and the status show about it. */
 
 import { test } from 'tap'
-import type { ResponseCounts } from '../../../../src/core/rollout/verdict.js'
+import { emptyReleaseStats, type ResponseCounts } from '../../../../src/core/rollout/verdict.js'
 import { newState, type State } from '../../../../src/core/state.js'
 import { parseOptions } from '../../../../src/options/parse.js'
 import type { PreforkerOptions } from '../../../../src/options/registry.js'
@@ -13,6 +13,7 @@ import {
   describeCanaryFailure,
   describeCheck,
   describeWayToDeploy,
+  summarizeCheck,
 } from '../../../../src/parent/server/canary-lines.js'
 import { getCanaryStatus } from '../../../../src/parent/server/canary-status.js'
 import {
@@ -109,7 +110,11 @@ test('canary log lines: distinguish the default check, a canary and a promotion'
     [500, false, 'has passed its canary'],
     [500, true, 'was promoted'],
   ] as const) {
-    const evidence = { candidate: { ...candidate, crashes: 0 }, old, countsResponses: true }
+    const evidence = {
+      candidate: { ...responseCounts(40, 2), crashes: 0 },
+      old,
+      countsResponses: true,
+    }
     const effect = {
       type: 'canaryAccepted',
       generation: 2,
@@ -119,9 +124,40 @@ test('canary log lines: distinguish the default check, a canary and a promotion'
     } as const
     t.equal(
       canaryAcceptedLogLine(effect)[2],
-      `generation 2 ${outcome}: 12 of 40 requests failed (old release: 4 of 90)`,
+      `generation 2 ${outcome}: 2 of 40 requests failed (old release: 4 of 90)`,
     )
   }
+})
+
+test('a release that did worse is called that, in the result and in the log', async (t) => {
+  const evidence = { candidate: { ...candidate, crashes: 0 }, old, countsResponses: true }
+  const detail =
+    'the check could not tell whether its code is at fault; 12 of 40 requests failed (old release: 4 of 90)'
+  const report = describeCheck(evidence)
+  t.strictSame(report, { verdict: 'did worse', detail })
+  t.equal(summarizeCheck(report), `did worse than the old release: ${detail}`)
+  for (const [durationMs, isPromoted, level, text] of [
+    [0, false, 'warn', `did worse than the old release: ${detail}`],
+    [500, false, 'warn', `did worse than the old release: ${detail}`],
+    [500, true, 'info', `was promoted: it did worse than the old release; ${detail}`],
+  ] as const) {
+    const line = canaryAcceptedLogLine({
+      type: 'canaryAccepted',
+      generation: 2,
+      durationMs,
+      isPromoted,
+      evidence,
+    })
+    t.strictSame([line[0], line[2]], [level, `generation 2 ${text}`])
+  }
+  t.match(describeCheck({ ...evidence, guardReason: 'maxRss: 1 GB' }), {
+    verdict: 'did worse',
+    detail: 'was replaced (maxRss: 1 GB); 12 of 40',
+  })
+  t.match(describeCheck({ ...evidence, old: emptyReleaseStats }), {
+    verdict: 'not checked',
+    detail: /^the old release answered no request to compare with; 12 of 40/,
+  })
 })
 
 test('describeCheck: a slow request has "no response" only once it has stalled', async (t) => {
@@ -135,6 +171,7 @@ test('describeCheck: a slow request has "no response" only once it has stalled',
 })
 
 test('describeCheck: "not checked" comes with its reason and the counts', async (t) => {
+  const old = { ...responseCounts(90, 80), crashes: 0 }
   const detailOf = (counts: ResponseCounts, countsResponses = true) => {
     const { verdict, detail } = describeCheck({
       candidate: { ...counts, crashes: 0 },
@@ -147,14 +184,13 @@ test('describeCheck: "not checked" comes with its reason and the counts', async 
   t.equal(detailOf(responseCounts(0)), 'no request reached the new release (old release: 90)')
   t.equal(
     detailOf(responseCounts(6, 1, { succeeded: 0, overdue: 1, timedOut: 1, intentional5xx: 3 })),
-    'no good response; 1 of 6 requests failed, 1 got no response, 3 got 503 or similar, 1 still in progress (old release: 4 of 90)',
+    'no good response; 1 of 6 requests failed, 1 got no response, 3 got 503 or similar, 1 still in progress (old release: 80 of 90)',
   )
   t.match(detailOf(responseCounts(4, 3)), /^only 1 good response, and it takes more than half/)
   t.match(detailOf(responseCounts(9)), /^only 9 good responses, and it takes 10 to pass; 0 of 9/)
-  t.match(detailOf(responseCounts(18, 8)), /^it did worse than the old release, .*; 8 of 18/)
   t.equal(
     detailOf(responseCounts(5, 0, { succeeded: 0, unfinished: 5 })),
-    'no good response; 5 of 5 requests got a response that had not ended (old release: 4 of 90 failed)',
+    'no good response; 5 of 5 requests got a response that had not ended (old release: 80 of 90 failed)',
   )
   t.match(
     describeCheck({ candidate, old, countsResponses: true, guardReason: 'maxRss: 1 GB' }).detail,
