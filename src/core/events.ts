@@ -318,8 +318,6 @@ type Notification =
   | { type: 'detached'; kid: KidNumber; id: number; text: string }
   | { type: 'client'; kid: KidNumber; seq: number; text: string }
   | { type: 'heap'; kid: KidNumber; text: string }
-  /** The app of this generation has an export, but calls `listen()` itself. */
-  | { type: 'listensItself'; generation: number }
   | { type: 'reported'; kid: KidNumber; count: number }
   /** `idle` is the part of `lost` that was parked. */
   | { type: 'lost'; kid: KidNumber; lost: number; idle: number; unanswered: number; label: string }

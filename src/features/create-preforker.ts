@@ -137,7 +137,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     messaging: messages,
     oldParent,
   })
-  return { admin, messages, schedule, clientLimits, apps }
+  return { admin, messages, schedule, clientLimits }
 }
 
 function createServer(

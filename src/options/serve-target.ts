@@ -3,13 +3,6 @@
 /** The protocol of a handler module. */
 export type Protocol = 'tcp' | 'http' | 'scgi'
 
-/** What a handler module exports for each protocol, for error messages. */
-export const exportDescriptions: Readonly<Record<Protocol, string>> = {
-  tcp: 'a connection handler',
-  http: 'an HTTP app',
-  scgi: 'an SCGI handler',
-}
-
 /** A shell command line, or an array of a program and its arguments. */
 export type Command = string | readonly string[]
 

@@ -49,7 +49,6 @@ export type Status =
   | { type: 'adopted'; count: number }
   | { type: 'sessions'; isInUse: boolean }
   | { type: 'heap'; text: string }
-  | { type: 'listens' }
   | { type: 'failure' }
 
 /**
@@ -138,7 +137,7 @@ export function parseStatus(line: string): Status | string {
     if (text === undefined) return syntaxError(line, '"heap TEXT" in printable ASCII')
     return { type: 'heap', text }
   }
-  if (line === 'pong' || line === 'listens' || line === 'failure') return { type: line }
+  if (line === 'pong' || line === 'failure') return { type: line }
   if (line === 'shutdown graceful') return { type: 'shutdown', graceful: true }
   if (line === 'shutdown now') return { type: 'shutdown', graceful: false }
   return syntaxError(line, 'a valid protocol line')
@@ -201,7 +200,6 @@ function parseTextStatus(line: string, type: 'label' | 'client'): Status | strin
  * - `adopted`: the kid has accepted connections from other kids, without an order. They are parked.
  * - `sessions`: whether clients have used the kid's sessions recently, so that it must not retire.
  * - `heap`: a piece of a message for `leakGuard`: see features/monitoring/memory/protocol.ts.
- * - `listens`: the app has an export, but calls `listen()` itself. It may precede `idle`.
  * - `failure`: a request or a handler has failed: see core/orders/failing-kids.ts.
  */
 export function formatStatus(status: Status): string {
@@ -230,8 +228,6 @@ export function formatStatus(status: Status): string {
       return `${status.type} ${checkRange(status.count, 1, MAX_CONNECTION_COUNT)}\n`
     case 'overload':
       return `overload ${status.level}\n`
-    case 'listens':
-      return 'listens\n'
     case 'sessions':
       return `sessions ${status.isInUse ? 'on' : 'off'}\n`
     case 'queues':

@@ -141,8 +141,7 @@ export const acceptOptionDefinitions = {
     default: '10s',
     appDefaultDescription: 'no limit',
     autoDescription: '10s, but usually no limit for an app',
-    description:
-      'A kid that does not start within this time is killed. By default, an app that is exported and also calls listen() gets 60s in a reload or an upgrade.',
+    description: 'A kid that does not start within this time is killed.',
     consumers: ['core', 'kid'],
   },
   connectionTimeout: {

@@ -2,8 +2,7 @@
 
 import { unescape as decodePercent } from 'node:querystring'
 import {
-  mustListenHint,
-  noExportHint,
+  noListenReport,
   sourceLocationPattern,
   startFailurePrefix,
 } from '../../protocol/kid-settings.js'
@@ -93,11 +92,10 @@ export class LastErrorFinder {
   }
 }
 
-/** After `connect().then(listen).catch(console.error)`, the app's exports are not the problem. */
+/** After `connect().then(listen).catch(console.error)`, the app's last line has the reason. */
 function withAppError(report: string, lastLine: string | undefined): string {
-  const hasNotListened = report.endsWith(noExportHint) || report.endsWith(mustListenHint)
-  if (lastLine === undefined || !hasNotListened) return report
-  return `${report.replace(noExportHint, '')}; it last printed: ${lastLine}`
+  if (lastLine === undefined) return report
+  return report.replace(noListenReport, () => `${noListenReport}; it last printed: ${lastLine}`)
 }
 
 /** A kid cannot report where a syntax error in an ES module is: Node.js only prints that. */

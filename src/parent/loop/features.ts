@@ -40,8 +40,6 @@ export interface Handover {
   readonly listeningWorkerCount: number
   /** The state of features/operations/schedule, if the old parent has a schedule. */
   readonly schedule?: unknown
-  /** Whether the old kids keep serving an app that has an export, but calls `listen()` itself. */
-  readonly listensItself?: boolean
   /** Takes the listeners of a configured address; each can be claimed once. `name` renames them. */
   claimListeners(key: string, name?: string): Listener[]
   /** Takes all remaining listeners. */

@@ -35,11 +35,6 @@ export interface Listener {
    * it down.
    */
   readonly inherited: boolean
-  /**
-   * What it serves, if the entry file exports an app: that `export`, the same `app` after its own
-   * `listen()`, or a `further` server. An upgrade hands it over.
-   */
-  role?: 'export' | 'app' | 'further' | undefined
 }
 
 const EBADF = negatedErrno('EBADF')

@@ -1,7 +1,4 @@
-/**
- * `preforkd server.js` serves a program that listens by itself or exports an app. Errors are in
- * startup-errors.long.test.ts.
- */
+/** `preforkd server.js` serves an app that listens. Errors are in startup-errors.long.test.ts. */
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,15 +13,10 @@ const request = { send: 'GET / HTTP/1.0\r\n\r\n' }
 const listeningSource =
   "require('node:http').createServer((q, s) => s.end('by itself')).listen(Number(process.env.PORT))"
 
-/** Program sources by file name. Those that do not call listen export an app or a handler. */
+/** Program sources by file name. */
 const programs: Readonly<Record<string, string>> = {
   'server.js': listeningSource,
   'folder/index.js': listeningSource,
-  'app.mjs': "export default (req, res) => res.end('exported')",
-  'fetch.cjs':
-    "exports.fetch = () => {}; exports.listen = () => {}; exports.callback = () => (q, s) => s.end('exported')",
-  'polka.cjs': "exports.listen = () => {}; exports.handler = (q, s) => s.end('exported')",
-  'tcp.cjs': "module.exports = (socket) => socket.end('exported')",
   'late.mjs':
     "import { createServer } from 'node:http'\nexport default () => {}\nsetTimeout(() => createServer((q, s) => s.end('by itself')).listen(Number(process.env.PORT)), 200)",
   // This program catches its error, so it does not count as failed.
@@ -53,19 +45,11 @@ test('app: listens on the addresses that it opens, and keeps its arguments and c
     [[pathTo('folder')], all, /by itself$/],
     [[pathTo('late.mjs')], all, /by itself$/],
     [[pathTo('caught.mjs')], all, /by itself$/],
-    ...['app.mjs', 'fetch.cjs', 'polka.cjs', 'tcp.cjs'].map(
-      (name) => [[pathTo(name)], all, /exported$/] as const,
-    ),
-    ...['polka.cjs', 'tcp.cjs'].map(
-      (name) => [['--listen', port, pathTo(name)], both, /exported$/] as const,
-    ),
   ] as const) {
     const run = new CliRun(t, ['--kids', '1', ...args], { env: { PORT: port } })
     t.same([...(await run.ready()).addresses].sort(), addresses, args.join(' '))
     for (const address of addresses)
       t.match((await new Client(address, request).outcome).text, answer, address)
-    if (`${answer}`.includes('exported') && addresses === all)
-      await run.logged(/^serves .* exports, because that does not call listen/)
     t.notMatch(run.stderr, ' failed: ')
     await run.stop(t)
   }

@@ -39,7 +39,7 @@ test("stop command: prints that an app's signal listener has exceeded stopTimeou
 for (const flags of [[], ['--reload-step', '0']]) {
   test(`reload command: names a running request, its time and the flag, once ${flags}`, async (t) => {
     const options = { env: { XDG_RUNTIME_DIR: shortTempDirectory(t) } }
-    const streams = fixture('handlers/streams.js')
+    const streams = fixture('listening/streams.js')
     const run = await startServer(t, ['--leave-timeout', '10m', ...flags, streams], options)
     const client = run.client()
     client.send('POST /600000 HTTP/1.1\r\nHost: localhost\r\n\r\n')

@@ -19,10 +19,6 @@ interface Row {
 
 const both = 'open(port); open(port + 1)'
 const inWorker = (code: string) => `if (cluster.isPrimary) cluster.fork(); else { ${code} }`
-const exported = 'module.exports = app'
-const lateOther = (handler: string) => `${exported}; setTimeout(open, 1_500, port + 1, ${handler})`
-const onlyExported = `${exported}; setInterval(() => {}, 1_000)`
-const lateListen = `${exported}; setTimeout(open, 200, port)`
 const shortWait = ['--ready-timeout', '8s']
 const listenFlags = ['--listen', '127.0.0.1:PORT', '--listen', '127.0.0.1:OTHER']
 
@@ -50,21 +46,6 @@ const rows: Record<string, Row> = {
     next: 'open(port); setTimeout(open, 1_500, port + 1)',
     flags: listenFlags,
   },
-  'an export with a late second port is served': { old: lateOther('app'), next: lateOther('app') },
-  'an export beside a late metrics server is served': {
-    old: lateOther('() => {}'),
-    next: lateOther('() => {}'),
-  },
-  '--force serves an export that no longer listens': {
-    old: lateListen,
-    next: onlyExported,
-    reloadFlags: ['--force'],
-  },
-  '--single serves an export that no longer listens': {
-    old: lateListen,
-    next: onlyExported,
-    flags: ['--single'],
-  },
 }
 
 async function deployRow(t: Test, { old, next, flags = [], reloadFlags = [], missing }: Row) {
@@ -84,10 +65,7 @@ async function deployRow(t: Test, { old, next, flags = [], reloadFlags = [], mis
   const control = ['--control', join(cwd, 'control')]
   const kids = flags.includes('--single') ? [] : ['--kids', '1']
   const args = [...kids, ...control, ...flags.map(withPorts), 'app.cjs']
-  const run = new CliRun(t, args, {
-    cwd,
-    env: { PORT: flags.includes('--listen') || !old.includes(exported) ? undefined : `${port}` },
-  })
+  const run = new CliRun(t, args, { cwd })
   await run.ready()
   await run.logged(/^opened/, old.includes(both) ? 2 : 1)
   writeApp('new', next)

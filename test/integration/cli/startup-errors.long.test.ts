@@ -114,8 +114,7 @@ const thrownErrors: ExpectedErrors = {
 
 const programErrors: ExpectedErrors = {
   './late.cjs': './late.cjs failed: Error: no base, at ./late.cjs:2',
-  './ends.mjs':
-    './ends.mjs exited without calling listen(), and exports neither an app nor a function',
+  './ends.mjs': './ends.mjs exited without calling listen()',
   './package.mjs':
     './package.mjs failed to load: ./package.mjs:1 imports not-there, which is not installed: run npm install',
   './file.cjs': './file.cjs failed to load: ./file.cjs:1 imports ./not-there, which does not exist',

@@ -104,7 +104,6 @@ const waysToServe: [name: string, visit: Visit, args: string[], env?: Record<str
   ['an HTTP handler', visitKeepAlive, ['--protocol', 'http', ...handler('http')]],
   ['an SCGI handler', visitScgi, ['--protocol', 'scgi', ...handler('scgi')]],
   ['a blocking handler', visitTcp, ['--blocking', ...handler('blocking')]],
-  ['an exported app', visitKeepAlive, [fixture('contexts/http.cjs')]],
   ['an app that forks', visitKeepAlive, [app], { SERVER: 'http', FORKS: '1' }],
   ['an HTTP app, keep-alive', visitKeepAlive, [app], { SERVER: 'http' }],
   ['an HTTP app, new connections', visitOnce, [app], { SERVER: 'http' }],

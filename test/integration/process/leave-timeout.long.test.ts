@@ -8,7 +8,7 @@ const timeouts = { kids: 1, stopTimeout: 500, leaveTimeout: '30s' } as const
 
 for (const [what, serves] of Object.entries({
   'an HTTP app': { handler: fixture('handlers/streams.js'), protocol: 'http' as const },
-  'a program that calls listen()': { app: fixture('handlers/streams.js'), listen: '127.0.0.1:0' },
+  'a program that calls listen()': { app: fixture('listening/streams.js'), listen: '127.0.0.1:0' },
 })) {
   withServer(
     `leaveTimeout: streams of ${what} survive three reloads`,
@@ -30,7 +30,7 @@ for (const [what, serves] of Object.entries({
 
 withServer(
   'leaveTimeout: a reload that raises it lets the requests of the old kids finish',
-  { app: fixture('handlers/streams.js'), kids: 1, leaveTimeout: 500 },
+  { app: fixture('listening/streams.js'), kids: 1, leaveTimeout: 500 },
   async (t, served) => {
     let body: Promise<string> | undefined
     await new Promise((onHeaders) => {

@@ -13,7 +13,7 @@ import {
 
 const request = (durationMs: number) =>
   `GET /${durationMs} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`
-const streams = fixture('handlers/streams.js')
+const streams = fixture('listening/streams.js')
 const oneSlot = { kids: 1, slots: 1, stopTimeout: '5m' } as const
 
 /** Fills the only slot, and lets `count` more clients connect. */
@@ -28,7 +28,7 @@ async function fillBacklog(served: TestServer, count: number) {
 }
 
 for (const [what, serves] of Object.entries({
-  'a handler': { handler: streams, protocol: 'http' as const },
+  'a handler': { handler: fixture('handlers/streams.js'), protocol: 'http' as const },
   'an app': { app: streams },
 })) {
   withServer(

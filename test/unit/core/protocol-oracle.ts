@@ -14,8 +14,6 @@ export function isAllowedStatus(kid: Kid, status: Status): boolean {
   const countHolds = (seq: number) =>
     kid.activeBatches.filter((hold) => hold.seq === seq).reduce((sum, { count }) => sum + count, 0)
   switch (status.type) {
-    case 'listens':
-      return true
     case 'idle':
       return !isReady
     case 'accepted':

@@ -79,7 +79,7 @@ const arbitraryStatus: fc.Arbitrary<Status> = fc.oneof(
   }),
   arbitraryRecord({ type: fc.constant('queues'), listener: countFromZero }),
   arbitraryRecord({ type: fc.constant('heap'), text: arbitraryText }),
-  arbitraryRecord({ type: fc.constantFrom('listens', 'failure') }),
+  arbitraryRecord({ type: fc.constant('failure') }),
   arbitraryRecord({ type: fc.constant('sessions'), isInUse: fc.boolean() }),
 ) as fc.Arbitrary<Status>
 

@@ -52,7 +52,6 @@ export interface HandoverFeatures {
   }
   readonly schedule: { readonly handoverState: object | undefined }
   readonly clientLimits?: ClientLimitsHandover
-  readonly apps?: { readonly listensItself: boolean }
 }
 
 /**
@@ -174,13 +173,12 @@ export class Upgrade {
     // If our workers exit first, waiting for as many new ones would only hold up the clients.
     const workers = isInPlace ? 0 : this.#countWorkers()
     const firstKid = nextKid + reservedKidNumbers
-    const { admin, messages, schedule, clientLimits, apps } = this.#features
+    const { admin, messages, schedule, clientLimits } = this.#features
     const listeners = [...server.openListeners, ...(admin?.handoverListeners ?? [])]
     const newParent = new NewParent(command, listeners, env, firstKid, workers, {
       fileTrust: server.fileTrust.trustRecord,
       schedule: schedule.handoverState,
       clientLimits: hasClientLimits(server.options) ? clientLimits : undefined,
-      listensItself: !isInPlace && apps?.listensItself,
     })
     this.#newParent = newParent
     const { readyTimeout } = server.parent?.state.settings ?? server.options

@@ -15,15 +15,12 @@ import { trackAppProgress } from './parent/app-progress.js'
 import { ClusterRelay } from './parent/cluster.js'
 import { rememberLongRunningApps } from './parent/long-running.js'
 import { trackMissingPorts } from './parent/missing-ports.js'
-import { SelfListeningReleases } from './parent/self-listening.js'
 import { warnAboutSlowStarts } from './parent/slow-starts.js'
 import { UnitRegistry } from './unit/parent/units.js'
 
 interface AppFeature extends AppSupport {
   readonly hooks: readonly ParentFeature[]
   readonly stats: StatusSource
-  /** Whether a kid is up whose release has an export, but calls `listen()` itself. */
-  readonly listensItself: boolean
   /** The warnings about addresses that the serving generation has not changed or opened. */
   readonly reloadWarnings: readonly string[]
 }
@@ -39,7 +36,6 @@ export function createAppFeature(
   const listeners = openAppListeners(server, isTrial)
   const progress = trackAppProgress(server)
   const missingPorts = trackMissingPorts(server)
-  const selfListening = new SelfListeningReleases(server)
   return {
     hooks: [
       relay,
@@ -47,17 +43,13 @@ export function createAppFeature(
       warnAboutSlowStarts(server),
       rememberLongRunningApps(),
       progress,
-      selfListening,
       missingPorts,
       listeners,
     ],
     stats: progress,
     launcherFor: (kid) => units.launcherFor(kid),
     onKidSpawned: (kid, pid) => relay.onKidSpawned(kid, pid),
-    beforeReload: (kind) => selfListening.beforeReload(kind),
-    get listensItself() {
-      return selfListening.hasKidUp()
-    },
+    beforeReload() {},
     get listenError() {
       return listeners.listenError
     },
@@ -104,16 +96,12 @@ function openAppListeners(
       return listeners?.createKidResource(identifiers, open) ?? { settings: () => ({ portWaitMs }) }
     },
     onReady: () => listeners?.onReady(),
-    onKidExit: (kid) => listeners?.onKidExit(kid),
     onEvent(event) {
       if (event.type === 'up') listeners?.logNewAddresses(event.kid)
       if (event.type === 'up' || event.type === 'reloaded') warnAboutAddressChanges()
     },
-    onTick() {
-      // An app may call `listen()` after its kid is up.
-      warnAboutAddressChanges()
-      listeners?.replaceStrandedKids(performance.now())
-    },
+    // An app may call `listen()` after its kid is up.
+    onTick: warnAboutAddressChanges,
     get reloadWarnings() {
       const isCurrent = unapplied?.generation === server.parent?.state.generations.current
       return (isCurrent && unapplied?.warnings) || []

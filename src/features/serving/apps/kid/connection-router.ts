@@ -25,8 +25,6 @@ const noTimeout = Number.POSITIVE_INFINITY
 
 /** Knows which of the app's servers has each listener. */
 export class ConnectionRouter {
-  /** The TCP handler that the app exports. It gets no connection of the app's own servers. */
-  exportedHandler: Handler | undefined
   readonly #kid: KidProcess
   readonly #settings: KidProcess['startupInfo']['settings']
   readonly #serverInterceptor: ServerInterceptor
@@ -106,12 +104,8 @@ export class ConnectionRouter {
    */
   #passToServer(socket: ConnectionSocket, kid: Kid): unknown {
     const listeningServer = this.serverForListener(kid.listener)
-    if (listeningServer !== undefined) {
-      const { exportedHandler } = this
-      return exportedHandler !== undefined && this.#serverInterceptor.servesExport(listeningServer)
-        ? exportedHandler(socket, kid)
-        : this.#emitConnection(socket, kid, listeningServer.server)
-    }
+    if (listeningServer !== undefined)
+      return this.#emitConnection(socket, kid, listeningServer.server)
     // The next server may be closed again at once, because many apps probe a port first.
     return this.waitForRelisten().then((isListening) => {
       if (isListening) return this.#passToServer(socket, kid)

@@ -1,6 +1,6 @@
 /** Decides which of the kid's listeners an app gets each time it calls `listen()`. */
 
-import type { ListenOptions, Server } from 'node:net'
+import type { Server } from 'node:net'
 import { isSameHost } from '../../../../common/ip-address.js'
 import type { ListenRequest } from './listen-arguments.js'
 
@@ -31,13 +31,6 @@ export interface ListenerClaims {
    */
   readonly opensListenersOnRequest: boolean
   claimListeners(request: ListenRequest, server: Server): ClaimResult
-  /** The address for an app that is exported instead of listening. */
-  addressForExportedApp(): ListenOptions
-  /**
-   * Reports that the exported app has claimed a listener with its own `listen()`. Returns the
-   * numbers of the listeners that the export must give up.
-   */
-  reportAppListener?(listener: number): number[]
   /**
    * Called when the app closes a server. `immediately`: Node.js is about to bind the same
    * address.
@@ -62,7 +55,6 @@ export const noListenerClaims: ListenerClaims = {
   nextListenTimeoutMs: 0,
   missingAddresses: [],
   claimListeners: () => [],
-  addressForExportedApp: () => ({ port: 0 }),
   releaseListeners() {},
   stopWaitingForMissing() {},
 }
@@ -103,10 +95,6 @@ export class StaticListeners implements ListenerClaims {
     for (const listener of listeners) this.#unclaimedListeners.delete(listener)
     this.#claimedListeners.set(listeners, request)
     return listeners
-  }
-
-  addressForExportedApp(): ListenOptions {
-    return { port: 0 }
   }
 
   releaseListeners(listeners: readonly ListenerAddress[]): void {

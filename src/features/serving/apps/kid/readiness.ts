@@ -1,28 +1,16 @@
 /** Decides when an app has opened its ports and is ready, so that its kid can report that. */
 
 import { EventEmitter, once } from 'node:events'
-import { KidError } from '../../../../common/errors.js'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import { writeLogLine } from '../../../../kid/runtime/handler/log.js'
-import { mustListenHint, startFailurePrefix } from '../../../../protocol/kid-settings.js'
 import { reportToParent } from './clientless-app.js'
 import type { ListenerClaims } from './listener-claims.js'
 
-/** How long to wait for a first `listen()` after the app's module has been evaluated. */
-const firstListenTimeoutMs = 1_000
-/** The same if the export may be the app's `start()` function. */
-const startFunctionTimeoutMs = 10_000
-/** The part of `readyTimeout` that is kept for serving such an export after all. */
-const exportReserveMs = 2_000
-/** How long an app with `mustListen` may take, unless `readyTimeout` is set. */
-const requiredListenTimeoutMs = 60_000
-
-type ListenWaitEnd = 'started' | 'timeout' | 'emptyLoop'
+/** How long a loaded app may take to listen before the log says how to serve its export. */
+const exportAdviceDelayMs = 3_000
 
 /** The progress of an app's startup. */
 export class AppReadiness {
-  /** Whether `#waitForListen()` handles an empty event loop. */
-  isAwaitingListen = false
   readonly #kid: KidProcess
   readonly #listenerClaims: ListenerClaims
   readonly #isListening: () => boolean
@@ -91,93 +79,17 @@ export class AppReadiness {
     this.#hasFinished = true
   }
 
-  /** Gives an app whose module has been evaluated a moment to listen. */
-  waitForFirstListen(): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, firstListenTimeoutMs)
-      // Clear the timer, or it would count as pending work of the app.
-      this.#startupEvents.once('complete', () => resolve(clearTimeout(timer)))
-    })
-  }
-
-  /**
-   * Replaces `waitForFirstListen()` for an export that may be the app's `start()`, which must not
-   * run again for each client. An app whose event loop is empty will not listen any more.
-   */
-  async waitForStartFunction(path: string): Promise<void> {
-    const { readyTimeout, given } = this.#kid.startupInfo.settings
-    const deadline = Math.min(
-      performance.now() + startFunctionTimeoutMs,
-      given.includes('readyTimeout') ? readyTimeout - exportReserveMs : Infinity,
-    )
-    await this.waitForFirstListen()
-    const timeoutMs = deadline - performance.now()
-    if (this.#hasStarted || timeoutMs <= 0) return
-    writeLogLine(
-      'info',
-      'preforkd.app.awaiting_listen',
-      `waiting for the app to listen, for up to ${Math.ceil(timeoutMs / 1_000)} s more: the function that ${path} exports declares no parameter; if it is a TCP handler, use --handler`,
-    )
-    await this.#waitForListen(timeoutMs)
-  }
-
-  /**
-   * Replaces `waitForFirstListen()` if the export must not be served.
-   * @throws KidError if the app does not listen
-   */
-  async requireListen(path: string): Promise<void> {
-    await this.waitForFirstListen()
-    if (this.#hasStarted) return
-    writeLogLine(
-      'info',
-      'preforkd.app.awaiting_listen',
-      `waiting for the app to listen: the export of ${path} is not served, because the running release listens itself`,
-    )
-    const describeTimeout = () =>
-      `${path} has not called listen() after ${Math.round(performance.now() / 1_000)} s${mustListenHint}`
-    // Only the parent can enforce `readyTimeout`, which it extends on a busy machine.
-    const { given, readyTimeout } = this.#kid.startupInfo.settings
-    const hasReadyTimeout = given.includes('readyTimeout')
-    if (hasReadyTimeout)
-      this.#kid.handleDependencies.signal.addEventListener('abort', () => {
-        // The parent's clock has started earlier. An abort long before that is a stop.
-        if (this.isAwaitingListen && performance.now() > readyTimeout - exportReserveMs)
-          process.stderr.write(`${startFailurePrefix}${describeTimeout()}\n`)
-      })
-    const end = await this.#waitForListen(
-      hasReadyTimeout ? undefined : requiredListenTimeoutMs - firstListenTimeoutMs,
-    )
-    if (end === 'started' || this.#hasStarted || this.#kid.drain.hasStarted) return
-    throw new KidError(
-      end === 'timeout'
-        ? describeTimeout()
-        : `${path} exited without calling listen()${mustListenHint}`,
-    )
-  }
-
-  get #hasStarted(): boolean {
-    return this.#isListening() || this.#hasForked
-  }
-
-  /** Does not keep the event loop alive. */
-  #waitForListen(timeoutMs: number | undefined): Promise<ListenWaitEnd> {
-    this.isAwaitingListen = true
-    return new Promise((resolve) => {
-      const stopWaiting = (end: ListenWaitEnd) => {
-        this.isAwaitingListen = false
-        clearTimeout(timer)
-        process.off('beforeExit', onEmptyLoop)
-        this.#startupEvents.off('complete', onComplete)
-        // A promise alone would not revive an empty event loop.
-        setImmediate(resolve, end)
-      }
-      const onEmptyLoop = () => stopWaiting('emptyLoop')
-      // Deferred, because a probe is closed in its `listening` callback.
-      const onComplete = () => setImmediate(() => this.#hasStarted && stopWaiting('started'))
-      const timer = timeoutMs && setTimeout(stopWaiting, timeoutMs, 'timeout').unref()
-      process.on('beforeExit', onEmptyLoop)
-      this.#startupEvents.on('complete', onComplete)
-    })
+  /** Logs the advice on an app's export, unless the app listens or forks soon. */
+  logUnlessListening(advice: string): void {
+    if (this.#hasFinished || this.#hasForked) return
+    const log = () => {
+      if (this.#isListening()) return
+      const message = `waiting for the app to listen; ${advice}`
+      writeLogLine('info', 'preforkd.app.awaiting_listen', message)
+    }
+    const timer = setTimeout(log, exportAdviceDelayMs).unref()
+    // Clear the timer, or it would count as pending work of the app.
+    this.#startupEvents.once('complete', () => clearTimeout(timer))
   }
 
   /**

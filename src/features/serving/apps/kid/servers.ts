@@ -4,20 +4,18 @@
  */
 
 import { type EventEmitter, errorMonitor } from 'node:events'
-import { type AddressInfo, isIP, type ListenOptions, Server } from 'node:net'
+import { type AddressInfo, isIP, Server } from 'node:net'
 import { constants } from 'node:os'
 import { getSystemErrorMap } from 'node:util'
 import { loadBuiltinModule } from '../../../../common/builtins.js'
 import { canonicalHost, isSameHost } from '../../../../common/ip-address.js'
 import { replaceListeners, type StoredListener } from '../../../../kid/runtime/handler/listeners.js'
-import { isTlsServer } from '../../http/server/server-kinds.js'
 import type { ConnectionSocket } from '../../sockets/connection-socket.js'
 import { lingeringSockets } from '../../sockets/lingering-close.js'
 import { admitConnection, type Evictable } from '../../sockets/server-settings.js'
 import type { AppConnection } from './app-connection.js'
 import { runAsPrimary } from './cluster-worker.js'
 import { publishListenDiagnostics } from './diagnostics-channels.js'
-import { recognizeServersOf } from './exported-app.js'
 import { type ListenRequest, parseListenArguments } from './listen-arguments.js'
 import {
   type ClaimResult,
@@ -40,8 +38,6 @@ export interface ListeningServer {
 export interface ServerEvents {
   onListening(listening: ListeningServer): void
   onClosed(listening: ListeningServer): void
-  /** A late `listen()` shows that the app did not need its export to be served. */
-  onExportSuperseded?(): void
   /**
    * The app listens on an address without a shared listener, so Node.js opens it separately in
    * each kid.
@@ -78,13 +74,6 @@ export class ServerInterceptor {
   readonly #listensAwaitingDns = new Map<Server, ListenRequest>()
   /** Whether a server gets a listener only if the port or path matches exactly. */
   #requiresExactMatch = false
-  /** The entries that `listenForExport()` has made, each with the export that it serves. */
-  readonly #exportByEntry = new Map<ListeningServer, unknown>()
-  #hasServedExport = false
-  /** The first server on which the app has called `listen()` after that. */
-  #firstLateServer: Server | undefined
-  /** Set once the entry file has exported an app. */
-  #isServerOfExport: ((server: Server) => boolean) | undefined
 
   /** Patches the prototype for the whole process. Call it before the app runs. */
   constructor(listenerClaims: ListenerClaims, events: ServerEvents, isWorker = false) {
@@ -94,7 +83,6 @@ export class ServerInterceptor {
     const servers = this
     const methods = {
       listen(this: Server, ...args: unknown[]): Server {
-        if (servers.#exportByEntry.size > 0) servers.#stopExportIfReplaced(this, args)
         if (servers.#listeningServers.has(this)) throw alreadyListeningError()
         servers.#listensAwaitingDns.delete(this)
         const request = this.listening ? undefined : parseListenArguments(args)
@@ -163,35 +151,9 @@ export class ServerInterceptor {
     }
   }
 
-  /** Sets the entry file's export. The parent learns where the app itself serves it. */
-  setExport(exported: unknown): void {
-    if (!this.#listenerClaims.opensListenersOnRequest) return
-    this.#isServerOfExport = recognizeServersOf(exported)
-    for (const entry of this.#listeningServers.values()) this.#reportIfExportedApp(entry)
-  }
-
-  /**
-   * Listens on behalf of an app that has only exported itself so far. Returns false if `listen()`
-   * has already been called on this server.
-   */
-  listenForExport(server: Server, options: ListenOptions, exported: unknown): boolean {
-    if (server.listening || this.#listensAwaitingDns.has(server)) return false
-    this.#hasServedExport = true
-    server.listen(options)
-    this.#firstLateServer = undefined
-    const entry = this.#listeningServers.get(server)
-    if (entry !== undefined) this.#exportByEntry.set(entry, exported)
-    return true
-  }
-
   /** The servers that use the kid's shared listeners. */
   get sharedServers(): Server[] {
     return [...this.#listeningServers.keys()]
-  }
-
-  /** Whether `listenForExport()` has opened this server. */
-  servesExport(entry: ListeningServer): boolean {
-    return this.#exportByEntry.has(entry)
   }
 
   /**
@@ -220,46 +182,6 @@ export class ServerInterceptor {
 
   #countConnections(server: Server): number {
     return this.#connectionCounters.get(server)?.count ?? 0
-  }
-
-  /**
-   * An app may call `listen()` after its export was served, as when its database was slow. That call
-   * takes over if it is for the same server or port. With the option `listen`, which overrides the
-   * port, the same app counts instead. Otherwise the export stays, because it may have clients.
-   */
-  #stopExportIfReplaced(server: Server, args: readonly unknown[]): void {
-    const request = parseListenArguments(args)
-    if (request === undefined) return
-    this.#firstLateServer ??= server
-    const isReplaced = [...this.#exportByEntry].some(
-      ([entry, exported]) =>
-        entry.server === server ||
-        (this.#listenerClaims.opensListenersOnRequest
-          ? overlapsPort(request, entry)
-          : request.port !== 0 && server.listeners('request').some((each) => each === exported)),
-    )
-    if (!isReplaced) return
-    for (const entry of [...this.#exportByEntry.keys()]) this.#releaseListeners(entry, false)
-    this.#reportExportSuperseded(server)
-  }
-
-  /** If a metrics server came first, the next kid needs its export to hold the app's port. */
-  #reportExportSuperseded(server: Server): void {
-    if (server === this.#firstLateServer) this.#events.onExportSuperseded?.()
-  }
-
-  #reportIfExportedApp(entry: ListeningServer): void {
-    const { server, listeners } = entry
-    if (this.#exportByEntry.has(entry) || !this.#isServerOfExport?.(server)) return
-    // A slower kid would serve its export there without TLS.
-    if (isTlsServer(server) && !this.#hasServedExport) return
-    if ([...this.#exportByEntry.keys()].some(isOnDefaultPort)) this.#reportExportSuperseded(server)
-    const lost = listeners.flatMap(
-      ({ number }) => this.#listenerClaims.reportAppListener?.(number) ?? [],
-    )
-    for (const other of [...this.#exportByEntry.keys()])
-      if (other.listeners.some(({ number }) => lost.includes(number)))
-        this.#releaseListeners(other, false)
   }
 
   #interceptListen(server: Server, request: ListenRequest): void {
@@ -315,7 +237,6 @@ export class ServerInterceptor {
       if (this.#listeningServers.get(server) !== listeningServer) return
       this.#serversThatEmittedListening.add(listeningServer)
       this.#events.onListening(listeningServer)
-      this.#reportIfExportedApp(listeningServer)
       server.emit('listening')
     })
   }
@@ -353,7 +274,6 @@ export class ServerInterceptor {
 
   #releaseListeners(listeningServer: ListeningServer, immediately: boolean): void {
     this.#listeningServers.delete(listeningServer.server)
-    this.#exportByEntry.delete(listeningServer)
     this.#listenerClaims.releaseListeners(listeningServer.listeners, immediately)
     this.#events.onClosed(listeningServer)
   }
@@ -470,9 +390,4 @@ function alreadyListeningError(): Error {
 /** Node's error for a second `close()`. */
 function notRunningError(): Error {
   return Object.assign(new Error('Server is not running.'), { code: 'ERR_SERVER_NOT_RUNNING' })
-}
-
-/** Whether nobody has chosen an export's port, neither with `PORT` nor by socket activation. */
-function isOnDefaultPort({ request, listeners }: ListeningServer): boolean {
-  return request.host === undefined && matchesAddressExactly(request, listeners)
 }

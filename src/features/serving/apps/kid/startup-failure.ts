@@ -6,11 +6,7 @@
 import { fileURLToPath } from 'node:url'
 import { KidError, summarizeError } from '../../../../common/errors.js'
 import { exitWithStartupError } from '../../../../kid/lifecycle/startup.js'
-import {
-  noExportHint,
-  sourceLocationPattern,
-  startFailurePrefix,
-} from '../../../../protocol/kid-settings.js'
+import { sourceLocationPattern, startFailurePrefix } from '../../../../protocol/kid-settings.js'
 import { explainLoadError } from '../../handlers/load-errors.js'
 
 /** Matches a stack frame, and captures its file and line. */
@@ -19,10 +15,7 @@ const framePattern = /^ +at (?:.*\()?((?:file:\/\/)?\/.+?):(\d+):\d+\)?$/
 const internalFramePattern = /^ +at .*(node:internal\/|preforkd\/dist\/)/
 
 /** Reports startup failures of the app until the returned function is called. */
-export function reportStartupFailures(
-  entryPath: string,
-  isAwaitingListen = () => false,
-): () => void {
+export function reportStartupFailures(entryPath: string, describeEnd: () => string): () => void {
   const onError = (error: unknown) => {
     // The app handles uncaught exceptions itself.
     if (process.listenerCount('uncaughtException') > 0) return
@@ -36,11 +29,7 @@ export function reportStartupFailures(
   }
   // The kid does not keep the event loop alive before the app listens, so `beforeExit` means
   // that the app has finished.
-  const onEnd = () => {
-    if (isAwaitingListen()) return
-    const reason = `exited without calling listen()${noExportHint}`
-    exitWithStartupError(new KidError(`${entryPath} ${reason}`))
-  }
+  const onEnd = () => exitWithStartupError(new KidError(`${entryPath} ${describeEnd()}`))
   process.on('uncaughtExceptionMonitor', onError)
   process.on('beforeExit', onEnd)
   return () => {

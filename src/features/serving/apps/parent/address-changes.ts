@@ -29,10 +29,6 @@ export class AddressChanges {
     this.#requestedAddresses.get(kid)?.delete(listener)
   }
 
-  hasRequested(kid: KidNumber, listener: ListenerNumber, address: string): boolean {
-    return this.#requestedAddresses.get(kid)?.get(listener)?.includes(address) === true
-  }
-
   /** Returns the warnings that have not been returned yet in this generation. */
   takeWarnings({ state, listeners }: ParentView): string[] {
     const warnings: string[] = []

@@ -7,7 +7,6 @@ import {
   formatListenAddress,
   hasSamePort,
   type ListenAddress,
-  parseListenAddress,
   type TcpAddress,
 } from '../../../../options/listen-address.js'
 import { firstListenerFd } from '../../../../parent/kids/spawn/server-command.js'
@@ -27,7 +26,6 @@ export interface ListenFacts {
   readonly kid: KidNumber
   readonly kids: StateView['kids']
   readonly listeners: readonly ListenerSnapshot[]
-  readonly isContainer: boolean
   /** Whether the app may use the parent's privileges. */
   readonly mayUsePrivileges: boolean
   readonly firstUnprivilegedPort: number
@@ -50,9 +48,6 @@ export function decideListen(address: ListenAddress, facts: ListenFacts): Listen
     const listener = address.fd - firstListenerFd
     return listeners[listener]?.isActivated ? { type: 'reuse', listener } : { type: 'private' }
   }
-  // An exported app without `PORT`. Nobody could reach it on a container's localhost.
-  if (address.kind === 'loopback')
-    return decideOpen(facts.isContainer ? parseListenAddress(`:${address.port}`) : address, facts)
   if (address.kind !== 'tcp' && address.kind !== 'unix') return { type: 'private' }
   if (address.kind === 'tcp' && address.port === 0) return decideAnyPort(address, facts)
 

@@ -1,21 +1,13 @@
 /** The parts of a kid's startup: exports, failures, jobs and ticket keys. */
 
-import { once } from 'node:events'
-import { createServer } from 'node:http'
 import { Server } from 'node:net'
 import { createServer as createTlsServer, type TlsOptions } from 'node:tls'
 import { type Test, test } from 'tap'
 import { exitWhenIdle } from '../../../../../../src/features/serving/apps/kid/clientless-app.js'
 import {
-  type ListenerClaims,
-  noListenerClaims,
-  StaticListeners,
-} from '../../../../../../src/features/serving/apps/kid/listener-claims.js'
-import {
+  adviseOnExport,
   importApp,
-  listenForExportedApp,
-} from '../../../../../../src/features/serving/apps/kid/serve-export.js'
-import { ServerInterceptor } from '../../../../../../src/features/serving/apps/kid/servers.js'
+} from '../../../../../../src/features/serving/apps/kid/entry-module.js'
 import { reportStartupFailures } from '../../../../../../src/features/serving/apps/kid/startup-failure.js'
 import { shareTicketKeys } from '../../../../../../src/features/serving/apps/kid/tls-ticket-keys.js'
 import { TicketKeys } from '../../../../../../src/features/serving/apps/parent/tls-ticket-keys.js'
@@ -43,7 +35,7 @@ function watchProcessEvent(t: Test, event: string): (...args: unknown[]) => numb
 test("startup failure: names the user's frame, and strips internal ones", async (t) => {
   const throwUncaught = watchProcessEvent(t, 'uncaughtExceptionMonitor')
   const emptyLoop = watchProcessEvent(t, 'beforeExit')
-  const stopReporting = reportStartupFailures('app.js')
+  const stopReporting = reportStartupFailures('app.js', () => 'has ended')
   const report = (error: unknown, { handlerCount = 0, isCaptured = false } = {}) => {
     const captures = [
       t.capture(process.stderr, 'write'),
@@ -140,59 +132,21 @@ test('importApp: reads a CommonJS entry without running it again', async (t) => 
   await t.rejects(importEntry({}, false), /has thrown an error while it loaded/)
 })
 
-test('listenForExportedApp: an exported function gets a server per port, and an exported server one port', async (t) => {
-  restoreProperties(t, Server.prototype)
-  const events = { onListening() {}, onClosed() {}, onUnsharedListen() {} }
-  const fixed = () => new StaticListeners([0, 1].map((number) => ({ number, port: 80 + number })))
-  for (const [exported, protocol, claims, count] of [
-    [() => {}, 'tcp', fixed(), 2],
-    [() => {}, 'tcp', { ...noListenerClaims, hasClaimedAll: false }, 1],
-    [createServer(), 'http', fixed(), 1],
-  ] as const) {
-    const interceptor = new ServerInterceptor(claims, events)
-    await listenForExportedApp(exported, protocol, '/app.js', claims, interceptor)
-    t.equal(interceptor.sharedServers.length, count, protocol)
-    if (protocol === 'tcp')
-      t.equal(Reflect.get(interceptor.sharedServers[0] ?? {}, 'allowHalfOpen'), true)
-    for (const server of interceptor.sharedServers) server.close()
-  }
-})
-
-test("listenForExportedApp: the app's own listen() takes over only if it needs the export's place", async (t) => {
-  restoreProperties(t, Server.prototype)
-  const events = { onListening() {}, onClosed() {}, onUnsharedListen() {} }
-  const claims: ListenerClaims = {
-    ...noListenerClaims,
-    addressForExportedApp: () => ({ port: 80 }),
-  }
-  const fixed = new StaticListeners([{ number: 0, port: 80 }])
-  const [app, exportedServer] = [() => {}, createServer()]
-  const rows = [
-    ['the same server', exportedServer, exportedServer, 81, true],
-    ['the same app on another port', app, createServer(app), 81, false],
-    ['the same app, with the option listen', app, createServer(app), 81, true, fixed],
-    ['the same port', app, createServer(), 80, true],
-    ['a further server', app, createServer(), 81, false],
-    ['the same app on a private port', app, createServer(app), 0, false],
-  ] as const
-  for (const [name, exported, server, port, takesOver, rowClaims = claims] of rows) {
-    const interceptor = new ServerInterceptor(rowClaims, events)
-    t.ok(await listenForExportedApp(exported, 'http', '/app.js', rowClaims, interceptor))
-    server.on('close', () => t.fail(`${name}: the app sees a close event`))
-    await once(server.listen(port), 'listening')
-    t.equal(interceptor.sharedServers.length, takesOver ? 1 : 2, name)
-    for (const each of interceptor.sharedServers) each.removeAllListeners('close').close()
-  }
-  for (const host of ['127.0.0.1', 'localhost']) {
-    const interceptor = new ServerInterceptor(claims, events)
-    const server = createServer()
-    const listening = once(server, 'listening')
-    const fastify = { server, ready: () => void server.listen(81, host) }
-    t.notOk(await listenForExportedApp(fastify, 'http', '/app.js', claims, interceptor), host)
-    await listening
-    t.match(server.address(), { port: 81 }, 'a listen() during ready() wins')
-    server.close()
-  }
+test('adviseOnExport: shows a call that fits the export, or only --handler if it has hooks', async (t) => {
+  const app = (req: unknown, res: unknown) => [req, res]
+  const handle = (socket: unknown) => socket
+  // biome-ignore format: a table
+  const rows: [module: object, advice: RegExp][] = [
+    [{ default: app }, /http\.createServer\(app\)\.listen\(8000, 'localhost'\), or use --protocol http --handler$/],
+    [{ default: handle }, /net\.createServer\(app\)\.listen\(8000, 'localhost'\), or use --handler$/],
+    [{ default: new Server() }, /app\.listen\({ port: 8000, host: 'localhost' }\), or use --protocol http/],
+    [{ default: { fetch() {} } }, /fetch: app\.fetch, port: 8000, hostname: 'localhost'/],
+    [{ default: app, teardown() {} }, /^[^(]* only by --protocol http --handler$/],
+    [{ default: handle, setup() {} }, /^[^(]* only by --handler$/],
+  ]
+  for (const [module, advice] of rows) t.match(adviseOnExport(module as never), advice)
+  for (const exported of [undefined, null, {}, 'text'])
+    t.equal(adviseOnExport({ default: exported } as never), undefined)
 })
 
 test('shareTicketKeys: TLS servers share keys only if address and client certificate options match', async (t) => {
@@ -217,26 +171,4 @@ test('shareTicketKeys: TLS servers share keys only if address and client certifi
   server.setTicketKeys(Buffer.alloc(48))
   await sharing
   t.strictSame(server.getTicketKeys(), Buffer.alloc(48), "the program's own keys stay")
-})
-
-test('ServerInterceptor: an export gives up the listeners that its own listen() has closed', async (t) => {
-  restoreProperties(t, Server.prototype)
-  const reported: number[] = []
-  const claims: ListenerClaims = {
-    ...noListenerClaims,
-    claimListeners: ({ port = 0 }) => [{ number: port, port }],
-    reportAppListener(listener) {
-      reported.push(listener)
-      return [80]
-    },
-  }
-  const events = { onListening() {}, onClosed() {}, onUnsharedListen() {} }
-  const interceptor = new ServerInterceptor(claims, events)
-  const app = () => {}
-  interceptor.setExport(app)
-  interceptor.listenForExport(createServer(app), { port: 80 }, app)
-  const [metrics, own] = [createServer().listen(81), createServer(app).listen(82)]
-  await once(own, 'listening')
-  t.strictSame([reported, interceptor.sharedServers.length], [[82], 2])
-  for (const server of [metrics, own]) server.close()
 })

@@ -1,20 +1,17 @@
 /** How the parent answers the `listen()` and `close()` calls of a program, with real sockets. */
 
-import { once } from 'node:events'
 import { existsSync, unlinkSync } from 'node:fs'
-import { createConnection, createServer } from 'node:net'
 import { type Test, test } from 'tap'
 import { createAppFeature } from '../../../../../../src/features/serving/apps/in-parent.js'
 import { AddressChanges } from '../../../../../../src/features/serving/apps/parent/address-changes.js'
 import { portWaitMsDuringReload } from '../../../../../../src/features/serving/apps/parent/app-listeners.js'
-import { duplicateFd } from '../../../../../../src/features/serving/apps/unit/system/worker-sockets.js'
 import type { ServerMessages } from '../../../../../../src/features/serving/messages/in-parent.js'
 import { parseOptions } from '../../../../../../src/options/parse.js'
 import type { KidResource } from '../../../../../../src/parent/kids/spawn/kid-resource.js'
 import type { ParentFeature } from '../../../../../../src/parent/loop/features.js'
-import { close, openPipe } from '../../../../../../src/system/descriptors.js'
+import { openPipe } from '../../../../../../src/system/descriptors.js'
 import { closeListener } from '../../../../../../src/system/sockets/listeners.js'
-import { freePorts, shortTempDirectory } from '../../../../../support/harness/addresses.js'
+import { shortTempDirectory } from '../../../../../support/harness/addresses.js'
 import { waitUntil } from '../../../../../support/harness/processes.js'
 import { connectKid, isOpen } from '../pipe-client.js'
 import { SimulatedServer } from '../simulated-server.js'
@@ -70,36 +67,6 @@ test("listen requests: only a kid's first listen(0) is shared", async (t) => {
   t.strictSame([await first.ask(anyPort), await first.ask(anyPort)], [[0], alone])
   server.bringUp(1)
   t.strictSame(await connect(2).ask(anyPort), [0])
-  t.strictSame(await connect(3).ask('export 8000'), [0], 'an exported app takes what is open')
-})
-
-test('listen requests: an export without a host is on localhost, except in a container', async (t) => {
-  const rows = [
-    ['off', 'export 0', /^127\.0\.0\.1$/],
-    ['on', 'export 0', /^(::|0\.0\.0\.0)$/],
-    ['on', anyPort, /^127\.0\.0\.1$/],
-  ] as const
-  for (const [container, request, host] of rows) {
-    const { server, connect } = startPrograms(t, { options: { container } })
-    await connect(1).ask(request)
-    t.match(server.listeners[0]?.address, { host }, `container ${container}, ${request}`)
-  }
-})
-
-test('listen requests: a port that is in use only on ::1 is given up on 127.0.0.1 too', async (t) => {
-  const { connect } = startPrograms(t)
-  const port = await freePorts(1)
-  const other = createServer().listen(port, '::1')
-  await once(other, 'listening')
-  t.teardown(() => void other.close())
-  const kid = connect(1)
-  const inheritedFds = Object.values(kid.settings?.places?.spares ?? {}).map(duplicateFd)
-  t.teardown(() => inheritedFds.forEach(close))
-  t.strictSame(await kid.ask(`export ${port}`), { type: 'failed', code: 'EADDRINUSE' })
-  const client = createConnection(port, '127.0.0.1')
-  await t.rejects(once(client, 'connect'), { code: 'ECONNREFUSED' })
-  client.destroy()
-  t.strictSame(await kid.ask(anyPort), [0])
 })
 
 test('listen requests: a port from listen(0) is freed on close, and its socket is reused', async (t) => {
@@ -203,7 +170,6 @@ test('listen requests: a new kid is expected to open the listeners that all runn
   server.bringUp(2)
   const { settings } = connect(server.reload())
   t.strictSame(settings?.places?.usual, [1])
-  t.match(settings, { portWaitMs: 10_000, places: { knowsFree: true } })
   feature.close()
   t.strictSame(Object.values(settings?.places?.spares ?? {}).filter(isOpen), [])
 })
@@ -225,76 +191,4 @@ test('app with the listen option: its kids get no pipes for listen requests', as
   t.throws(() => feature.checkOptions({ ...server.options, listen: [] }), /app\.js/)
   server.options = { ...parseOptions({ handler: 'h.js' }), listen: [] }
   t.strictSame([partFor(1), feature.checkOptions(server.options)], [undefined, []])
-})
-
-/** Two kids that serve their export on all interfaces, as listener 0. */
-async function startExports(t: Test, host: '[::]:' | '') {
-  const programs = startPrograms(t, { options: { container: 'on' } })
-  const port = await freePorts(2)
-  const request = `export ${host}${port}`
-  const startKid = async (number: number) => {
-    const kid = programs.connect(number)
-    await kid.ask(request)
-    programs.server.bringUp(number)
-    return kid
-  }
-  return { ...programs, port, request, first: await startKid(1), second: await startKid(2) }
-}
-
-test('export: a narrowed address stays closed, and a kid that is left there is replaced', async (t) => {
-  const { server, feature, connect, port, request, first } = await startExports(t, '[::]:')
-  await first.ask('close 0')
-  t.strictSame(await first.ask(`listen 127.0.0.1:${port}`), [1])
-  await first.ask('free 1')
-  t.strictSame(await connect(3).ask(request), [1])
-  t.notOk(server.listener(0).open)
-  const recycled = () => server.events.filter(({ type }) => type === 'recycle')
-  feature.onTick()
-  t.strictSame(recycled(), [])
-  const later = performance.now() + 10_000
-  const clock = t.capture(performance, 'now', () => later)
-  feature.onTick()
-  clock.restore()
-  t.strictSame(recycled(), [{ type: 'recycle', kid: 2 }])
-})
-
-test('export: its address is not narrowed while another process needs it', async (t) => {
-  for (const reason of [
-    'old release',
-    'old parent',
-    'new parent',
-    'requested',
-    'probe at startup',
-  ]) {
-    const { server, connect, port, request, first, second } = await startExports(t, '[::]:')
-    let kid = first
-    if (reason === 'old release') {
-      kid = connect(server.reload())
-      await kid.ask(request)
-    } else if (reason === 'old parent') {
-      Object.assign(server.listeners[0] ?? {}, { inherited: true })
-      await second.ask('close 0')
-    } else if (reason === 'requested') await second.ask(`listen [::]:${port}`)
-    else if (reason === 'new parent') server.dispatch({ type: 'upgrading', on: true })
-    else kid = connect(3)
-    await kid.ask('close 0')
-    t.strictSame(await kid.ask(`listen 127.0.0.1:${port}`), [0], reason)
-  }
-})
-
-test("export: only the same app on loopback closes a container's default port", async (t) => {
-  for (const [exportHost, host, lost] of [
-    ['', '127.0.0.1', [0]],
-    ['', '0.0.0.0', []],
-    ['[::]:', '127.0.0.1', []],
-  ] as const) {
-    const { server, connect, port, request, first, second } = await startExports(t, exportHost)
-    for (const kid of [first, second]) {
-      t.strictSame(await kid.ask('app 1'), [], 'the kid has not claimed it')
-      await kid.ask(`listen ${host}:${port + 1}`)
-      t.strictSame(await kid.ask('app 1'), lost, `${request}, then ${host}`)
-      t.equal(server.listener(0).open, lost.length === 0)
-    }
-    t.strictSame(await connect(3).ask(request), [lost.length])
-  }
 })

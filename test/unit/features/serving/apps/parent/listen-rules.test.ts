@@ -49,8 +49,6 @@ const rows: [name: string, address: string, facts: Partial<ListenFacts>, expecte
   ['a closed path', 'unix:/s', has('unix:/s', { isOpen: false }), 'open unix:/s'],
   ['an activated descriptor', 'fd:3', has(local, { isActivated: true }), 'reuse 0'],
   ['another descriptor', 'fd:3', has(local), 'private'],
-  ['a bare port', '8000', {}, 'open 8000'],
-  ['a bare port in a container', '8000', { isContainer: true }, 'open [::]:8000'],
   ['a move to another host', local, closedByAsker, `replace, open ${local}`],
   ['a move to another port', '127.0.0.1:3001', closedByAsker, 'open 127.0.0.1:3001'],
   ['a probe', local, { ...closedByAsker, kids: kidsOf({ stage: 'pending' }) }, `open ${local}`],
@@ -58,7 +56,6 @@ const rows: [name: string, address: string, facts: Partial<ListenFacts>, expecte
   ['an inherited port', local, has(everywhere, { closedBy: 1, inherited: true }), `open ${local}`],
   ['a privileged port at startup', '0.0.0.0:80', {}, 'open 0.0.0.0:80'],
   ['a privileged port later', '0.0.0.0:1023', unprivileged, 'refuse'],
-  ['a bare privileged port later', '80', unprivileged, 'refuse'],
   ['an open privileged port', '0.0.0.0:80', { ...has('0.0.0.0:80'), ...unprivileged }, 'reuse 0'],
   ['an unprivileged port', '0.0.0.0:1024', unprivileged, 'open 0.0.0.0:1024'],
   ['a new path without privileges', 'unix:/s', unprivileged, 'private'],
@@ -74,7 +71,7 @@ const rows: [name: string, address: string, facts: Partial<ListenFacts>, expecte
 ]
 
 test('decideListen: reuse, open, replace, private or refuse', async (t) => {
-  const base = { kid: 1, kids: kidsOf({}), listeners: [], isContainer: false }
+  const base = { kid: 1, kids: kidsOf({}), listeners: [] }
   for (const [name, address, changes, expected] of rows) {
     const facts = { ...base, mayUsePrivileges: true, firstUnprivilegedPort: 1_024, ...changes }
     t.equal(summarize(decideListen(parseListenAddress(address), facts)), expected, name)

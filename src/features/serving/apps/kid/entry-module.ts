@@ -1,19 +1,13 @@
-/**
- * Serves an entry file that exports an app or a connection handler instead of calling `listen()`.
- */
+/** Waits for an app's entry file to load, and advises on one that only exports its app. */
 
-import { createRequire } from 'node:module'
-import { Server } from 'node:net'
 import { pathToFileURL } from 'node:url'
 import { KidError } from '../../../../common/errors.js'
 import type { ImportModule } from '../../../../kid/lifecycle/kid-process.js'
 import type { LoadedModule } from '../../../../kid/runtime/handler/handler.js'
+import type { Protocol } from '../../../../options/serve-target.js'
 import { commonJsEntryMark } from '../../../../protocol/kid-settings.js'
 import { readOrEmpty } from '../../../../system/processes/proc.js'
-import { type detectProtocol, unwrapExports } from '../../handlers/load.js'
-import { resolveApp } from '../../http/server/apps.js'
-import type { ListenerClaims } from './listener-claims.js'
-import type { ServerInterceptor } from './servers.js'
+import { detectProtocol, unwrapExports } from '../../handlers/load.js'
 
 /** Imports the running app to get its exports. Settles when its module has been evaluated. */
 export async function importApp(path: string, load: ImportModule): Promise<LoadedModule> {
@@ -40,28 +34,22 @@ function toModuleNamespace({ exports, filename, loaded }: NodeJS.Module): object
   return { ...Object.fromEntries(hooks.map((name) => [name, exports[name]])), default: exports }
 }
 
-/**
- * Calls `listen()` on the app's behalf until each of the kid's listeners has a server. Resolves with
- * false if the app has called it first.
- */
-export async function listenForExportedApp(
-  exported: unknown,
-  protocol: ReturnType<typeof detectProtocol>,
-  path: string,
-  claims: ListenerClaims,
-  interceptor: ServerInterceptor,
-): Promise<boolean> {
-  let hasListened = false
-  const listenOptions = claims.addressForExportedApp()
-  do {
-    const { server, ready } =
-      protocol === 'tcp'
-        ? { server: new Server({ allowHalfOpen: true }), ready: async () => {} }
-        : resolveApp(exported, `the export of ${path}`, createRequire(path))
-    await ready?.()
-    // An app's own server may have the first port by now, or Fastify's `listen()` awaited `ready`.
-    if (!interceptor.listenForExport(server, listenOptions, exported)) break
-    hasListened = true
-  } while (!claims.hasClaimedAll && !claims.opensListenersOnRequest)
-  return hasListened
+/** How to serve a module's default export. Undefined if that is neither an app nor a function. */
+export function adviseOnExport(module: LoadedModule): string | undefined {
+  const protocol = detectProtocol(module.default)
+  if (protocol === undefined) return undefined
+  const flags = protocol === 'http' ? '--protocol http --handler' : '--handler'
+  // After a `listen()`, nobody would call these hooks.
+  if (module.setup || module.teardown)
+    return `an export is served, with its setup and teardown, only by ${flags}`
+  const line = suggestListenCall(module.default as object, protocol)
+  return `an export is not served: if the file never listens, add a line such as ${line}, or use ${flags}`
+}
+
+/** Each call names its host, because Node.js would otherwise listen on all interfaces. */
+function suggestListenCall(exported: object, protocol: Protocol): string {
+  if ('listen' in exported) return "app.listen({ port: 8000, host: 'localhost' })"
+  if ('fetch' in exported)
+    return "serve({ fetch: app.fetch, port: 8000, hostname: 'localhost' }) from @hono/node-server"
+  return `${protocol === 'http' ? 'http' : 'net'}.createServer(app).listen(8000, 'localhost')`
 }
