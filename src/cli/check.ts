@@ -13,7 +13,7 @@ import { createTrialServer } from '../features/create-preforker.js'
 import { memoryAdvice } from '../features/monitoring/memory/memory-warnings.js'
 import { checkAppEntryFile } from '../features/serving/apps/entry-file.js'
 import { listenChosenByApp } from '../options/definitions/serving.js'
-import { isListenerName } from '../options/listen-address.js'
+import { hasClients, isListenerName } from '../options/listen-address.js'
 import {
   filesCreatedByParent,
   getOptionDefinition,
@@ -28,6 +28,7 @@ import { describeDegradations, probeHost } from '../parent/server/degradations.j
 import { assertNotKidWritable } from '../parent/server/writable-paths.js'
 import { assertCanOpenSafely } from '../system/files/safe-files.js'
 import { identityOf } from '../system/processes/identity.js'
+import type { Configuration } from './configuration.js'
 
 /** An app has no `readyTimeout` by default, but a script that runs the check must not hang. */
 const appReadyTimeout = '5m'
@@ -66,6 +67,15 @@ export async function checkConfiguration(
   }
 }
 
+/** Why even a trial run of the app could do harm, if it could. */
+export function findReasonNotToStart({ options, origins }: Configuration): string | undefined {
+  if (!hasClients(options)) return 'it would begin processing jobs'
+  if (!options.isSingle) return undefined
+  // No check can know whether another copy runs: plain node may have started it.
+  const override = origins.get('single') === 'flag' ? '--single off' : 'PREFORKD_SINGLE=off'
+  return `it runs as one copy, and a second one could overwrite its data; if none is running, ${override} starts it`
+}
+
 /**
  * Checks what can be checked without a kid, for an app that must not run: its files, its
  * directories and its user.
@@ -80,7 +90,7 @@ export function checkWithoutStarting(options: Options): void {
     throw new KidError(`chdir ${options.chdir} is not a directory`)
   }
   const flags = collectNodeFlags(options).map(({ name }) => name)
-  const problem = serves.kind === 'app' ? checkAppEntryFile(serves.path, flags) : undefined
+  const problem = 'path' in serves ? checkAppEntryFile(serves.path, flags) : undefined
   if (problem !== undefined) throw new KidError(problem)
 }
 

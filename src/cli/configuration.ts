@@ -27,6 +27,7 @@ import {
   type PreforkerOptions,
   textOptionNames,
 } from '../options/registry.js'
+import { poolSizeOptions } from '../options/single-copy.js'
 import { readEnvFiles } from '../parent/kids/spawn/env-files.js'
 import type { StartIdentity } from '../parent/server/server-view.js'
 import { describeReadError } from '../system/files/unreadable.js'
@@ -123,6 +124,7 @@ export async function readConfiguration(
     for (const [name, value] of values) {
       if (isAuto(name, value)) {
         // The option stays unset, whatever the user's later sources say.
+        if (!(name in readValues) && poolSizeOptions.includes(name)) origins.set(name, origin)
         readValues[name] ??= undefined
         continue
       }
@@ -135,6 +137,8 @@ export async function readConfiguration(
     }
     acceptedOptions = readValues
   }
+  // For an app, `auto` asks for a pool.
+  for (const name of poolSizeOptions) if (name in acceptedOptions) givenOptions[name] ??= 'auto'
   // An embedding program can administer the server through the API. CLI users need the control
   // socket.
   givenOptions.control ??= 'on'

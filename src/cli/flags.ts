@@ -33,7 +33,7 @@ export const cliOnlyFlags: readonly (readonly [flag: string, meaning: string])[]
   ['--env-file <FILE>', 'Load environment variables from a file, as Node.js does; a reload reads it again.'],
   ['--env-file-if-exists <FILE>', 'Like --env-file, but ignore a missing file.'],
   ['-d, --daemon', 'Run in the background, and return when the server is ready.'],
-  ['--check', 'Check the configuration and the app in one kid, without opening the real listeners, and exit.'],
+  ['--check', 'Check the configuration, and exit. Unless the app runs as one copy, also start one kid, without the real listeners.'],
   ['--print-config', 'Print the effective options and the source of each, and exit.'],
 ]
 

@@ -7,12 +7,11 @@ import { alignColumns } from '../common/columns.js'
 
 const commonFlags = [
   ['--listen PORT', 'On localhost; :PORT is public, off is for a queue worker.'],
-  ['--kids N|max', 'Number of kids (default: scales with the load).'],
+  ['--kids N|auto', 'Number of kids; auto follows the load. An app gets one.'],
   ['--slots N', 'Connections that a kid serves at once (for a handler, 1).'],
   ['--overload MODE', 'If all are busy: graceful (clients wait) or abrupt (close).'],
   ['--name NAME', 'Name the server, for the commands below.'],
   ['-d, --daemon', 'Run in the background, with the log in a file.'],
-  ['--single', 'One copy only, for an app with data in memory or a file.'],
   ['--watch', 'For development: reload when files change.'],
   ['--help all', 'List all options. For a command: preforkd help COMMAND.'],
 ] as const

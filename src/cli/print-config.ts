@@ -1,8 +1,8 @@
 /** `preforkd --print-config`: a table of the options that apply, with their values and sources. */
 
 import { alignColumns } from '../common/columns.js'
+import { isAuto } from '../options/auto.js'
 import { isOptionApplicable } from '../options/contradictions.js'
-import { singleModeOptions } from '../options/definitions/pool.js'
 import { readExplicitOptions } from '../options/parse.js'
 import {
   formatDefaultValue,
@@ -13,6 +13,7 @@ import {
   type PreforkerOptions,
   textOptionNames,
 } from '../options/registry.js'
+import { poolSizeOptions, singleModeOptions } from '../options/single-copy.js'
 import type { Configuration } from './configuration.js'
 
 export function formatConfiguration({
@@ -22,15 +23,16 @@ export function formatConfiguration({
   file,
 }: Configuration): string {
   const givenValues = readExplicitOptions(explicitOptions)
+  const deciding = (name: OptionName) => findDecidingOption(name, options)
   const shownOptions = optionNames.filter(
     (name) =>
-      explicitOptions[findDecidingOption(name, explicitOptions)] !== undefined ||
+      givenValues[deciding(name)] !== undefined ||
       (textOptionNames.includes(name) && isOptionApplicable(name, givenValues)),
   )
   const lines = shownOptions.map((name) => [
     name,
     formatValue(name, explicitOptions, options),
-    origins.get(findDecidingOption(name, explicitOptions)) ?? 'default',
+    origins.get(deciding(name)) ?? 'default',
   ])
   const heading =
     file === undefined ? 'no configuration file was read' : `configuration file: ${file}`
@@ -41,14 +43,10 @@ export function formatConfiguration({
  * The option that determined the value of `name`. In a fixed pool, `kids` determines all pool
  * sizes, and `single` determines `kids`.
  */
-function findDecidingOption(name: OptionName, givenOptions: PreforkerOptions): OptionName {
-  const isPoolSize = ['startKids', 'minSpare', 'maxSpare', 'maxKids'].includes(name)
-  if (isSingleMode(givenOptions) && (isPoolSize || name in singleModeOptions)) return 'single'
-  return isPoolSize && givenOptions.kids !== undefined ? 'kids' : name
-}
-
-function isSingleMode({ single = 'off' }: PreforkerOptions): boolean {
-  return getOptionDefinition('single').kind.parse(single, 'single') === 'on'
+function findDecidingOption(name: OptionName, { isSingle, given }: Options): OptionName {
+  const isPoolSize = poolSizeOptions.includes(name)
+  if (isSingle && (isPoolSize || name in singleModeOptions)) return 'single'
+  return isPoolSize && given.includes('kids') ? 'kids' : name
 }
 
 function formatValue(name: OptionName, givenOptions: PreforkerOptions, options: Options): string {
@@ -62,7 +60,9 @@ function formatValue(name: OptionName, givenOptions: PreforkerOptions, options: 
   if (isAppDefault && appDefaultDescription !== undefined) return appDefaultDescription
   // Show addresses as the user wrote them, including names, modes and owners.
   if (name === 'listen') return JSON.stringify([givenOptions.listen ?? standard].flat())
-  if (name === 'kids' && isSingleMode(givenOptions)) return `${singleModeOptions.kids}`
+  if (name === 'single') return options.isSingle ? 'on' : 'off'
+  if (name === 'kids' && options.isSingle) return `${singleModeOptions.kids}`
+  if (name === 'kids' && isAuto(name, givenOptions.kids)) return 'auto'
   // A default with a `usually` text depends on more than the other options.
   const hasVariableDefault = standard !== undefined && defaultDescription !== undefined
   // Some options have a different name in the parsed Options, so parse those here.

@@ -3,8 +3,6 @@
 import { exitCodes } from '../common/errors.js'
 import { inheritedAddresses } from '../features/operations/service/system/handover-format.js'
 import { listenChosenByApp } from '../options/definitions/serving.js'
-import { hasClients } from '../options/listen-address.js'
-import { runsSingleCopy } from '../options/parse.js'
 import { assertEnoughDescriptors } from '../system/processes/descriptor-limits.js'
 import type { FileTrust } from '../system/processes/file-trust.js'
 import {
@@ -77,17 +75,17 @@ export async function runServer(
   }
   for (const { message } of checkEmptyAllowFrom(configuration))
     process.stderr.write(`preforkd: ${message}\n`)
-  const { checkConfiguration, checkWithoutStarting } = await import('./check.js')
-  if (!hasClients(configuration.options)) {
+  const { checkConfiguration, checkWithoutStarting, findReasonNotToStart } = await import(
+    './check.js'
+  )
+  const reasonNotToStart = findReasonNotToStart(configuration)
+  if (reasonNotToStart !== undefined) {
     checkWithoutStarting(configuration.options)
     process.stdout.write('configuration is valid\n')
-    process.stderr.write('the app was not started, because it would begin processing jobs\n')
-    return exitCodes.stopped
-  }
-  if (runsSingleCopy(configuration.options)) {
     process.stderr.write(
-      'single does not stop --check from starting the app: beside a running server, this is a second copy, which may overwrite its data\n',
+      `checked the options and their files, but the app was not started, because ${reasonNotToStart}\n`,
     )
+    return exitCodes.stopped
   }
   const memoryAdvice = await checkConfiguration(
     configuration.explicitOptions,

@@ -68,7 +68,7 @@ export const logEvents = [
   'pool.frozen',
   'pool.unfrozen',
 
-  'app.multiple_copies',
+  'app.one_copy',
   'app.copies_failing',
 
   'cluster.detected',

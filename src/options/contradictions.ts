@@ -5,7 +5,6 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { throwUsageErrorIf, UsageError } from '../common/errors.js'
-import { singleModeOptions } from './definitions/pool.js'
 import { formatListenAddress } from './listen-address.js'
 import type { CrossOptionRule, OptionValues } from './option-definition.js'
 import { describeValue } from './option-kinds.js'
@@ -17,6 +16,7 @@ import {
   optionNames,
   type PoolSizeLimits,
 } from './registry.js'
+import { singleModeOptions } from './single-copy.js'
 
 export const servingOptionNames = ['handler', 'app', 'program', 'kid', 'server'] as const
 

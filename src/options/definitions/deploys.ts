@@ -34,7 +34,7 @@ export function canaryUnavailableReason({
   listen = [],
   callsAcceptItself,
 }: CanaryPrerequisites): string | undefined {
-  if (reloadStep === 0) return 'with reloadStep 0, no new kid may run beside an old one'
+  if (reloadStep === 0) return 'with single or reloadStep 0, no new kid may run beside an old one'
   if (reloadStep === 'all') return 'with reloadStep "all", two releases never serve together'
   if (!hasClients({ listen })) return 'with listen "off", there is no traffic to compare'
   if (callsAcceptItself)

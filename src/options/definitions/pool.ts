@@ -16,12 +16,6 @@ import {
 /** The defaults of an elastic pool. Two kids per CPU leave headroom for some that block. */
 export const poolDefaults = { minSpare: 1, maxSpare: 4, maxKids: 16, maxKidsPerCpu: 2 } as const
 
-/** The options that `single` stands for. */
-export const singleModeOptions = { kids: 1, reloadStep: 0 } as const
-
-/** How hints name `single`. */
-export const singleFlagHint = '--single (--kids 1 --reload-step 0)'
-
 /** Excludes an elastic-pool option for fixed pools and for `server`. */
 function elasticPoolOnly(name: string): readonly OptionConflict[] {
   return [
@@ -39,16 +33,17 @@ function elasticPoolOnly(name: string): readonly OptionConflict[] {
 export const poolOptionDefinitions = {
   kids: {
     kind: integerOrKeywordKind('max', 1, 10_000),
-    autoDescription: 'an autoscaling pool',
+    autoDescription: 'an autoscaling pool, but an app runs as one copy unless you type a value',
     description:
-      'Run a fixed pool of exactly this many kids (worker processes); max is one per core.',
+      'How many kids (worker processes) run: exactly this number, one per core with max, or as many as the load needs with auto. For an app, any value promises that it can run as several copies.',
     consumers: ['core'],
   },
   single: {
     kind: choiceKind(['on', 'off']),
     default: 'off',
+    autoDescription: 'on for an app with clients, unless another option asks for several kids',
     description:
-      'Run one copy of the app, even during a reload: the same as kids 1 and reloadStep 0. For apps that keep their data in memory or in a local file.',
+      'Run one copy of the app, even during a reload: the same as kids 1 and reloadStep 0. For apps that keep their data in memory or in a local file. The options that ask for several kids are those that size the pool, slots, canary, a reloadStep other than 0, and clusterPrimary off.',
     consumers: ['parent'],
     excludes: [
       {

@@ -42,8 +42,8 @@ import { stopProgressLogLine } from '../reporting/log-lines.js'
 import type { Reporter } from '../reporting/reporter.js'
 import { ChangeQueue } from './change-queue.js'
 import {
-  describeMultipleInstances,
   type InstanceCountNotice,
+  oneCopyNotice,
   PartialStartDetector,
 } from './multiple-instances.js'
 import { activatedSocketsKey, openListeners } from './open-listeners.js'
@@ -420,10 +420,9 @@ export class ServerLifecycle {
       const hint = socketPermissionHint(address)
       if (hint !== undefined) log.info({ event: 'listener.owner_only' }, hint)
     }
-    const message = this.parent && describeMultipleInstances(options, this.parent.state)
-    if (message === undefined || this.startNotice !== undefined) return
-    log.info({ event: 'app.multiple_copies' }, message)
-    this.startNotice = { text: message, isFailure: false }
+    if (!options.isSingleByDefault) return
+    log.info({ event: 'app.one_copy' }, oneCopyNotice)
+    this.startNotice = { text: oneCopyNotice, isFailure: false }
   }
 
   #stopParent(parent: Parent, graceful: boolean): void {

@@ -1,10 +1,10 @@
-/** Advice for apps that cannot run as several copies, or that would lose data if they did. */
+/** Advice on the number of copies that an app runs as. */
 
 import type { StateView } from '../../core/state-view.js'
 import { doesAppFork } from '../../core/units/members.js'
-import { singleFlagHint } from '../../options/definitions/pool.js'
 import { hasClients } from '../../options/listen-address.js'
-import type { OptionName, Options } from '../../options/registry.js'
+import type { Options } from '../../options/registry.js'
+import { oneCopyHint, singleFlagHint } from '../../options/single-copy.js'
 import { adviseOnUnlistedAddress, type DeadKid, describeStartFailure } from './startup-exits.js'
 
 /** What the user should read once the server is ready. */
@@ -14,25 +14,11 @@ export interface InstanceCountNotice {
   readonly isFailure: boolean
 }
 
-/** A user who has set one of these has decided how many copies run. */
-const poolSizeOptions: readonly OptionName[] = [
-  'single',
-  'kids',
-  'startKids',
-  'minSpare',
-  'maxSpare',
-  'maxKids',
-]
-
 /** Kids that start together and die together are one attempt: they may only have raced. */
 const maxFailedAttempts = 3
 
-/** Undefined unless the app runs as several copies without anyone having asked for that. */
-export function describeMultipleInstances(options: Options, state: StateView): string | undefined {
-  const isRequested = poolSizeOptions.some((name) => options.given.includes(name))
-  if (isRequested || !runsMultipleAppInstances(options, state)) return undefined
-  return `several copies of the app run, depending on the load, and they share no memory: if it keeps its data in memory or in a local file, use ${singleFlagHint}`
-}
+/** For an app that runs as one copy without anyone having asked for that. */
+export const oneCopyNotice = `clients wait during a reload, and a broken release is an outage, because ${oneCopyHint}`
 
 function runsMultipleAppInstances(options: Options, state: StateView): boolean {
   return options.serves.kind === 'app' && hasClients(options) && !doesAppFork(state)

@@ -8,6 +8,7 @@ import { canaryUnavailableReason } from '../../options/definitions/deploys.js'
 import { hasClients } from '../../options/listen-address.js'
 import { type Duration, describeValue, durationOrOffKind } from '../../options/option-kinds.js'
 import type { Options } from '../../options/registry.js'
+import { oneCopyHint } from '../../options/single-copy.js'
 
 /** How one reload tests its release. Overrides the options `reloadCheck` and `canary`. */
 export interface ReloadMode {
@@ -62,6 +63,7 @@ export function resolveCanaryCheck(
   if (mode.force) return { skipReason: 'the reload was forced' }
   const requestedCanary = requestedCanaryMs(mode)
   if (requestedCanary !== undefined) {
+    throwUsageErrorIf(options.isSingleByDefault, `canary is not possible: ${oneCopyHint}`)
     const callsAcceptItself = options.serves.kind === 'server' || !state.settings.takesOrders
     const unavailableReason =
       canaryUnavailableReason({ ...options, callsAcceptItself }) ?? canaryBlockedByState(state)

@@ -363,7 +363,7 @@ export class ReloadController {
     if (onRejection === 'keep') {
       const oldKidsSuffix =
         parent.state.rollout === undefined ? '' : ' beside the remaining old kids'
-      return `generation ${current} keeps serving${oldKidsSuffix}: with reloadStep 0 there is no automatic rollback`
+      return `generation ${current} keeps serving${oldKidsSuffix}: there is no automatic rollback when the old kids exit first`
     }
     try {
       signal.throwIfAborted()

@@ -6,9 +6,9 @@ import { Account, appSource } from './account.js'
 
 const portIn = (summary: string) => Number(/:(\d+),/.exec(summary)?.[1])
 
-test('--daemon: notes that several copies of the app run, unless --single is set', async (t) => {
+test('--daemon: notes that the app runs as one copy, unless --single is set', async (t) => {
   const account = new Account(t, { 'server.js': appSource })
-  const notice = /several copies of the app run.* share no memory.* use --single \(--kids 1/
+  const notice = /the app runs as one copy.* share no memory, use --kids auto/
   t.match(await account.run(['-d', 'server.js']), {
     exit: 0,
     stdout: /^ready .*\n$/,
@@ -60,15 +60,15 @@ test('--daemon: exits with 0 if only two of three initial kids can start', async
   t.match(account.readLog('shop'), 'ready: 2 kids')
 })
 
-test('app with cluster.fork(): status and upgrade note that it sizes the pool, and resize fails', async (t) => {
+test('app with cluster.fork(): status notes that it sizes the pool, and resize fails', async (t) => {
   const source = `const cluster = require('node:cluster')
     if (cluster.isPrimary) cluster.fork()
     else { ${appSource} }`
   const account = new Account(t, { 'server.js': source })
-  t.match(await account.run(['-d', 'server.js']), { exit: 0, stderr: /^$/ })
+  t.match(await account.run(['-d', '--kids', 'auto', 'server.js']), { exit: 0, stderr: /^$/ })
   t.match(await account.output(['status']), /^kids +2 \(the app forks, and decides their/m)
   t.match(await account.run(['ctl', 'resize', '+1']), { exit: 1, stderr: /no resize: the app/ })
-  t.match(await account.run(['ctl', 'upgrade']), { exit: 0, stderr: /decides the number of its/ })
+  t.match(await account.run(['ctl', 'upgrade']), { exit: 0, stderr: /^$/ })
   await account.output(['stop'])
   await account.waitUntilEmpty()
 })

@@ -1,215 +1,135 @@
-/** Sequences of commands that must leave exactly one copy of the right release running. */
+/** An app that is started without any flag runs as one copy, as under node. */
 
-import { existsSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'tap'
-import { signal, waitUntil, withTimeout } from '../../support/harness/processes.js'
-import { Account, appSource, pidIn } from './account.js'
+import { fetchBody, sendRequest } from '../../support/clients/http.js'
+import { letTimePass, waitUntil } from '../../support/harness/processes.js'
+import { Account, appSource } from './account.js'
 
-const file = 'preforkd.config.json'
-const jobSource = 'setInterval(() => {}, 1000)'
-const job = (name: string, options = {}) => ({ name, app: 'job.js', listen: 'off', ...options })
+const portIn = (summary: string) => Number(/:(\d+),/.exec(summary)?.[1])
 
-async function stopAll(account: Account): Promise<void> {
-  await account.output(['stop', 'all', 'now'])
-  await account.waitUntilEmpty()
-}
+/** Keeps its data in memory, and saves all of it after each change and at its end, as lowdb does. */
+const fileApp = `const fs = require('node:fs')
+  const orders = JSON.parse(fs.readFileSync('orders.json', 'utf8'))
+  const save = () => fs.writeFileSync('orders.json', JSON.stringify(orders))
+  process.on('SIGTERM', () => { save(); process.exit(0) })
+  require('node:http').createServer((request, response) => setTimeout(() => {
+    orders.push(request.url)
+    save()
+    response.end()
+  }, 10)).listen(0, '127.0.0.1')`
 
-/** Switches the symlink, and returns the options for a command in it. */
-function linkRelease(account: Account, release: number) {
-  const cwd = account.path('current')
-  rmSync(cwd, { force: true })
-  symlinkSync(`releases/${release}`, cwd)
-  return { cwd, env: { PWD: cwd } }
-}
-
-test('repeated start: neither a new app in the file nor a paused parent leads to a twin', async (t) => {
-  const account = new Account(t, {
-    'releases/1/job.js': jobSource,
-    [`releases/1/${file}`]: JSON.stringify(job('a')),
-    'releases/2/new.js': jobSource,
-    'releases/2/.env': 'A=1',
-    [`releases/2/${file}`]: JSON.stringify(
-      job('a', { app: 'new.js', appArgs: ['-v'], envFile: '.env' }),
-    ),
-    'job.js': jobSource,
-    [file]: JSON.stringify(job('a')),
+test('one copy: no acknowledged write is lost in reloads, an upgrade and a --check', async (t) => {
+  const account = new Account(t, { 'server.js': fileApp, 'orders.json': '[]' })
+  const port = portIn(await account.output(['-d', 'server.js']))
+  const answers = new Map<string, unknown>()
+  let isDone = false
+  const clients = [1, 2, 3].map(async (client) => {
+    for (let i = 0; i < 10_000 && !isDone; i++) {
+      const path = `/${client}-${i}`
+      answers.set(path, (await sendRequest(port, { method: 'POST', path })).status)
+    }
   })
-  const pid = pidIn(await account.output(['-d'], linkRelease(account, 1)))
-  const inLink = linkRelease(account, 2)
-  t.match(await account.run(['-d'], inLink), { exit: 0, stderr: /already running/ })
-  t.match(await account.output(['-d', '--env-file', '.env'], inLink), /^a: ready/, 'other flags')
-  process.kill(pid, 'SIGSTOP')
-  const [here, elsewhere] = await Promise.all([account.run(['-d'], inLink), account.run(['-d'])])
-  process.kill(pid, 'SIGCONT')
-  t.match(here, { exit: 3, stderr: /not responding.*no second copy/ })
-  t.match(elsewhere, { exit: 0, stdout: /^a: ready/ })
-  await stopAll(account)
-})
-
-test('stop waits for onStop and the pid file, and start finds a name with a dot', async (t) => {
-  const account = new Account(t, {
-    'job.js': jobSource,
-    'preforkd.config.mjs': `export default {
-      ...${JSON.stringify(job('example.com', { pidFile: 'pid' }))},
-      onStop: () => new Promise((resolve) => setTimeout(resolve, 1000)),
-    }`,
-  })
-  await account.output(['-d'])
-  await account.output(['stop', 'example.com'])
-  t.notOk(existsSync(account.path('pid')))
-  t.match(await account.output(['start', 'example.com'], { cwd: '/' }), /ready/)
-  t.match(await account.output(['start', 'example.com'], { cwd: '/' }), /^already running/)
-  await stopAll(account)
-})
-
-test('during an upgrade, a name selects the old parent, and stop ends both', async (t) => {
-  const account = new Account(t, { 'web.js': appSource })
-  const pid = pidIn(await account.output(['-d', '--name', 'web', '--kids', '1', 'web.js']))
-  account.write('web.js', `console.log('never listens'); ${jobSource}`)
-  await signal(pid, 'SIGUSR2')
-  await waitUntil(() => account.readLog('web').includes('never listens'), 'the new kid')
-  for (const selector of [['web'], []])
-    t.equal(JSON.parse(await account.output(['status', ...selector, '--json'])).pid, pid)
-  await account.output(['stop', 'web', 'now'])
-  t.match(await account.run(['list']), { exit: 3 })
-  await account.waitUntilEmpty()
-})
-
-test('server list: a start waits for a server in its stopDelay', async (t) => {
-  const account = new Account(t, { 'web.js': appSource })
-  account.write(file, [{ name: 'web', app: 'web.js', kids: 1, stopDelay: '5m' }])
-  const pid = pidIn(await account.output(['-d']))
-  await signal(pid, 'SIGTERM')
-  const second = account.start(['-d'])
-  await waitUntil(() => second.stderr.includes('waiting for web'), 'the notice')
-  await signal(pid, 'SIGQUIT')
-  await withTimeout(second.ended, 'the second start')
-  t.match(second.stdout, /^web: ready/, second.stderr)
-  await stopAll(account)
-})
-
-test('server list: rollback skips a server that missed the release, or has no canary', async (t) => {
-  const account = new Account(t)
-  for (const release of [1, 2, 3]) {
-    account.write(`releases/${release}/web/app.js`, release === 3 ? 'throw 1' : appSource)
-    account.write(`releases/${release}/job.js`, jobSource)
-    account.write(`releases/${release}/${file}`, [
-      { name: 'web', app: 'web/app.js', kids: 1 },
-      job('mail'),
-    ])
+  for (const command of ['reload', '--check server.js', 'ctl upgrade', 'reload']) {
+    const before = answers.size
+    await account.output(command.split(' '))
+    await waitUntil(() => answers.size > before + 6, `answers after ${command}`)
   }
-  const readReleases = async () =>
-    (await account.output(['status', '--json'])).match(/(?<="current":"[^"]*releases\/)\d/g)?.join()
-  await account.output(['-d'], linkRelease(account, 1))
-  await account.output(['reload', '--force'], linkRelease(account, 2))
-  t.match(await account.run(['reload'], linkRelease(account, 3)), { exit: 1 })
+  isDone = true
+  await Promise.all(clients)
+  await account.output(['stop'])
+  await account.waitUntilEmpty()
+  t.strictSame([...new Set(answers.values())], [200])
+  const stored = JSON.parse(readFileSync(join(account.project, 'orders.json'), 'utf8'))
+  t.strictSame(stored.sort(), [...answers.keys()].sort())
+})
+
+test('one copy: messages name --kids, and no option that the user has not typed', async (t) => {
+  const account = new Account(t, { 'server.js': appSource })
+  const start = await account.run(['-d', 'server.js'])
+  const resize = await account.run(['ctl', 'resize', '+1'])
+  const canary = await account.run(['reload', '--canary', '1s'])
+  t.strictSame([start.exit, resize.exit, canary.exit], [0, 1, 1])
+  for (const { stderr } of [start, resize, canary]) t.match(stderr, /one copy; .* --kids auto/)
+  await account.output(['ctl', 'upgrade'])
+  await account.output(['stop'])
+  await account.waitUntilEmpty()
+  t.match(account.readLog('shop'), '"event":"app.one_copy"')
+  t.notMatch(account.readLog('shop') + resize.stderr + canary.stderr, /single|reloadStep/)
+})
+
+test('one copy: a reload follows kids in the configuration, in both directions', async (t) => {
+  const account = new Account(t, { 'server.js': appSource })
+  const configure = (options: object) =>
+    account.write('preforkd.config.json', JSON.stringify({ app: 'server.js', ...options }))
+  const readMaxKids = async () => JSON.parse(await account.output(['status', '--json'])).maxKids
+  configure({})
+  const port = portIn(await account.output(['-d']))
+  for (const [options, maxKids] of [
+    [{ kids: 2 }, 2],
+    [{}, 1],
+  ] as const) {
+    configure(options)
+    await account.output(['reload'])
+    t.equal(await readMaxKids(), maxKids)
+    t.equal(await fetchBody(port, '/'), 'ok')
+  }
+  await account.output(['stop'])
+  await account.waitUntilEmpty()
+})
+
+test('one copy: --print-config prints what will run', async (t) => {
+  const account = new Account(t, { 'server.js': appSource })
+  const print = async (flags: string[], env = {}) =>
+    (await account.output(['--print-config', ...flags, 'server.js'], { env }))
+      .split('\n')
+      .filter((line) => /^(kids|single|maxKids) /.test(line))
+      .map((line) => line.replace(/ +/g, ' '))
+  const rowsOf = (origin: string) => [
+    `kids 1 ${origin}`,
+    `single on ${origin}`,
+    `maxKids 1 ${origin}`,
+  ]
+  t.strictSame(await print([]), rowsOf('default'))
+  t.strictSame(await print(['--single'], { WEB_CONCURRENCY: 'auto' }), rowsOf('flag'))
   t.match(
-    await account.output(['rollback'], linkRelease(account, 2)),
-    /^web: skipped, .*never took/m,
+    (await print(['--kids', 'auto'])).join(),
+    /^kids auto flag,single off default,maxKids \d\d/,
   )
-  t.equal(await readReleases(), '2,2')
-  await account.output(['rollback'])
-  t.equal(await readReleases(), '2,3')
-  const canary = account.start(['reload', 'web', '--canary', '5m'], linkRelease(account, 1))
-  await waitUntil(() => canary.stdout.includes('cancels it'), 'the canary')
-  t.match(await account.output(['rollback']), /^mail: skipped, because it has no canary/m)
-  t.equal(await readReleases(), '2,3')
-  await stopAll(account)
+  t.match(
+    (await print([], { WEB_CONCURRENCY: 'auto' })).join(),
+    /^kids auto environment,single off/,
+  )
 })
 
-test('server list: a scheduled run that follows the symlink does not misdirect a rollback', async (t) => {
-  const account = new Account(t)
-  for (const release of [1, 2]) {
-    account.write(`releases/${release}/web.js`, appSource)
-    account.write(`releases/${release}/job.js`, `console.log('ran in ${release}')`)
-    account.write(`releases/${release}/${file}`, [
-      { name: 'web', app: 'web.js', kids: 1 },
-      { name: 'cron', app: 'job.js', listen: 'off', schedule: '* * * * * *' },
-    ])
-  }
-  await account.output(['-d'], linkRelease(account, 1))
-  await account.output(['reload', '--force'], linkRelease(account, 2))
-  await waitUntil(() => account.readLog('cron').includes('ran in 2'), 'a run of release 2')
-  linkRelease(account, 1)
-  await waitUntil(() => /ran in 2.*ran in 1/s.test(account.readLog('cron')), 'a run of release 1')
-  t.match((await account.run(['rollback'])).stdout, /^web: rolled back to \S*releases\/1/m)
-  t.notMatch(await account.output(['status', '--json']), /"current":"[^"]*releases\/2/)
-  await stopAll(account)
-})
-
-test('server list: a server follows a symlink that was switched during its start', async (t) => {
-  const account = new Account(t, {
-    // Runs before any code of the server's parent.
-    'deploy.cjs': `if (process.env.PREFORKD_SUPERVISED)
-      require('node:child_process').execSync('ln -sfn releases/2 current', { cwd: __dirname })`,
-  })
-  for (const release of [1, 2]) {
-    account.write(`releases/${release}/web.js`, appSource)
-    account.write(`releases/${release}/${file}`, [{ name: 'web', app: 'web.js', kids: 1 }])
-  }
-  const flags = ['--require', account.path('deploy.cjs')]
-  await account.output(['-d'], { ...linkRelease(account, 1), flags })
-  await account.output(['reload', 'web'])
-  t.match(await account.output(['status', 'web', '--json']), /"current":"[^"]*releases\/2/)
-  await stopAll(account)
-})
-
-test('server list: exit code 125 starts no kid or server, and status --json shows that', async (t) => {
-  const account = new Account(t, {
-    'job.js': jobSource,
-    'web.js': `require('node:fs').appendFileSync('starts', 'x')
-      require('node:http').createServer(() => process.exit(125)).listen(0, '127.0.0.1')`,
-  })
-  account.write(file, [{ name: 'web', app: 'web.js', kids: 1 }, job('mail')])
-  const [address] = /127\.0\.0\.1:\d+/.exec(await account.output(['-d'])) ?? []
-  await t.rejects(fetch(`http://${address}`))
-  await waitUntil(() => account.readLog('supervisor').includes('web has ended'), 'the exit')
-  t.match(await account.output(['status', '--json']), /^{"name":"web","pid":null,"phase":"failed"/)
-  t.equal(readFileSync(account.path('starts'), 'utf8'), 'x')
-  await stopAll(account)
-})
-
-test('server list: SIGHUP does not duplicate a server that --only has started', async (t) => {
-  const account = new Account(t, { 'job.js': jobSource })
-  account.write(file, [job('a'), job('b')])
-  await account.output(['-d', '--only', 'a'])
-  const list = account.start([])
-  await list.logged(/^up: b$/)
-  await signal(list.pid, 'SIGHUP')
-  await list.logged(/^reloaded/)
-  t.equal(JSON.parse(await account.output(['list', '--json'])).length, 2)
-  await list.logged(/^a runs outside this list/)
-  await stopAll(account)
-})
-
-test('flags before ctl: a selector counts, and the others cause a warning', async (t) => {
-  const account = new Account(t, { 'job.js': jobSource })
-  account.write(file, [job('a'), job('b')])
-  await account.output(['-d'])
-  t.match(await account.run(['--name', 'a', 'ctl', 'stop', '--name', 'b']), { exit: 2 })
-  t.match(await account.run(['--only', 'a', '--kids', '2', '--no-config', 'ctl', 'stop']), {
-    stdout: /^stopped \(server a, .*\n$/,
-    stderr: /ignoring --kids, --no-config before ctl/,
-  })
-  await stopAll(account)
-})
-
-test('start NAME: fails while the first start is being retried', async (t) => {
-  const account = new Account(t, { 'job.js': 'throw 1' })
-  account.write(file, job('a', { retryStart: 'on', retryDelay: '5m' }))
-  t.match(await account.run(['-d']), { exit: 3 })
-  t.match(await account.run(['start', 'a']), { exit: 1, stderr: /keeps trying/ })
-  await stopAll(account)
-})
-
-test('startup: warns about a missing app, but not about a server of a list', async (t) => {
-  const account = new Account(t, { 'job.js': jobSource })
-  account.write(file, job('website'))
-  t.match(await account.run(['startup', 'website']), {
+test('one copy: --check starts the app only with PREFORKD_SINGLE=off', async (t) => {
+  const account = new Account(t, { 'server.js': "throw new Error('I have run')" })
+  t.match(await account.run(['--check', 'server.js']), {
     exit: 0,
-    stderr: /website, but there is no such/,
+    stdout: /^configuration is valid\n$/,
+    stderr: /^checked the options .* was not started, .* PREFORKD_SINGLE=off starts it\n$/,
   })
-  t.notMatch((await account.run(['startup', 'job'])).stderr, 'no such')
-  account.write(file, [job('website')])
-  t.notMatch((await account.run(['startup', 'website'])).stderr, 'no such')
+  const started = await account.run(['--check', 'server.js'], { env: { PREFORKD_SINGLE: 'off' } })
+  t.match(started, { exit: 3, stderr: 'I have run' })
+  for (const args of [['absent.js'], ['--single', '--handler', 'absent.js']])
+    t.match(await account.run(['--check', ...args]), { stdout: /^$/, stderr: 'absent.js' })
+})
+
+test('one copy: --watch waits for the next change after a failed start', async (t) => {
+  const account = new Account(t, { 'server.js': appSource })
+  const run = account.start(['--watch', 'server.js'])
+  await run.ready()
+  for (const times of [1, 2]) {
+    account.write('server.js', `console.log('started'); mistake${times}()`)
+    await run.logged(/^parked: /, times)
+  }
+  const starts = run.lines(/^started$/).length
+  // A retry would come after 1 s.
+  await letTimePass(1_500)
+  t.equal(run.lines(/^started$/).length, starts)
+  const waiting = fetchBody(run.address(), '/')
+  account.write('server.js', appSource)
+  t.equal(await waiting, 'ok')
+  await run.stop(t)
 })

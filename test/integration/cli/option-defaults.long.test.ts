@@ -10,12 +10,7 @@ import { normalizeArgs } from '../../../src/cli/normalize-args.js'
 import type { ServerFlags } from '../../../src/cli/server-flags.js'
 import { describeDefault, isAuto } from '../../../src/options/auto.js'
 import { flagName } from '../../../src/options/option-text.js'
-import {
-  applyOptionChanges,
-  parseOptionChanges,
-  parseOptions,
-  runsSingleCopy,
-} from '../../../src/options/parse.js'
+import { applyOptionChanges, parseOptionChanges, parseOptions } from '../../../src/options/parse.js'
 import { isOption, type Options, textOptionNames } from '../../../src/options/registry.js'
 import { buildCoreSettings } from '../../../src/parent/loop/settings.js'
 import { currentCheckout } from '../release/releases.js'
@@ -28,7 +23,7 @@ async function readOptions(line: string, cwd: string, env = {}): Promise<Options
 const servers = [
   '--handler=h.js',
   '--handler=h.js --protocol=http',
-  '--app=a.js --watch=on',
+  '--app=a.js --watch=on --single=off',
   '--app=a.js --listen=off',
   '--app=a.js --kids=1 --reload-step=0',
 ]
@@ -38,7 +33,7 @@ test('every option: its documented default gives the same settings as no value',
   const settingsOf = (options: Options) => [
     { ...options, given: options.given.filter((name) => /^auto:/.test(describeDefault(name))) },
     buildCoreSettings(options, []),
-    runsSingleCopy(options),
+    options.isSingle,
   ]
   for (const server of servers) {
     const expected = settingsOf(await readOptions(server, cwd))

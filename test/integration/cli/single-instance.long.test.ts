@@ -106,7 +106,7 @@ test('reloadStep 0: an upgrade that fails after the kids have drained restarts t
   await server.end(t)
 })
 
-test('--single: a resize is refused, and --check warns that it starts a second copy', async (t) => {
+test('--single: a resize is refused, and --check starts no second copy', async (t) => {
   const deploy = new DeployDirectory(t)
   const control = ['--control', deploy.path('control')]
   const serverArgs = ['--handler', deploy.handler, '--single']
@@ -119,6 +119,6 @@ test('--single: a resize is refused, and --check warns that it starts a second c
   t.equal(server.kids.length, 1)
   const check = new CliRun(t, [...serverArgs, '--check'])
   t.equal(await check.end(t), 0)
-  t.match(check.stderr, /this is a second copy/)
+  t.match(check.stderr, /was not started, .* --single off starts it/)
   await server.end(t)
 })

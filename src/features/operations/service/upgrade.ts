@@ -234,7 +234,7 @@ export class Upgrade {
     this.#hasDrainedKids = true
     server.log.info(
       { event: 'upgrade.draining_old_kids' },
-      'upgrade: draining the old kids before the new ones start, because reloadStep is 0',
+      'upgrade: draining the old kids before the new ones start, so that they never overlap',
     )
     await server.parkAndWait()
   }

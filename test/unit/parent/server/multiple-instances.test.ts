@@ -3,12 +3,9 @@
 import { test } from 'tap'
 import type { StateView } from '../../../../src/core/state-view.js'
 import { parseOptions } from '../../../../src/options/parse.js'
-import {
-  describeMultipleInstances,
-  PartialStartDetector,
-} from '../../../../src/parent/server/multiple-instances.js'
+import { PartialStartDetector } from '../../../../src/parent/server/multiple-instances.js'
 
-const app = (changes = {}) => parseOptions({ app: 'a.js', ...changes })
+const app = (changes = {}) => parseOptions({ app: 'a.js', kids: 'auto', ...changes })
 
 function createState(forking: number[] = []) {
   const kids = new Map<number, object>()
@@ -20,28 +17,6 @@ function createState(forking: number[] = []) {
   }
   return state as typeof state & StateView
 }
-
-test('describeMultipleInstances: returns a notice only for an app without an explicit pool size', async (t) => {
-  t.match(
-    describeMultipleInstances(app(), createState()),
-    /share no memory.* use --single \(--kids 1/,
-  )
-  const silent = [
-    { kids: 4 },
-    { maxKids: 4 },
-    { single: true },
-    { single: false },
-    { listen: 'off' },
-  ]
-  for (const changes of silent)
-    t.equal(
-      describeMultipleInstances(app(changes), createState()),
-      undefined,
-      JSON.stringify(changes),
-    )
-  t.equal(describeMultipleInstances(parseOptions({ handler: 'h.js' }), createState()), undefined)
-  t.equal(describeMultipleInstances(app(), createState([1])), undefined, 'the program forks')
-})
 
 /**
  * `up`: a kid comes up. `exit`: the newest of those exits. `7 fail`: so many kids start together

@@ -3,6 +3,7 @@
 import { pluralize } from '../../../../common/format.js'
 import type { OldConnection } from '../../../../core/events.js'
 import type { Options } from '../../../../options/registry.js'
+import { oneCopyHint } from '../../../../options/single-copy.js'
 import type { LogLine } from '../../../../parent/reporting/log-lines.js'
 import { countsLongerThan, percentile } from '../../metrics/histogram.js'
 import type { SlotHolders } from './slot-holders.js'
@@ -13,7 +14,7 @@ import type { SlotHolders } from './slot-holders.js'
  */
 export function overloadStartLine(
   held: readonly OldConnection[],
-  mode: Options['overload'] = 'graceful',
+  { overload: mode, isSingleByDefault }: Pick<Options, 'overload' | 'isSingleByDefault'>,
   holders?: SlotHolders,
 ): LogLine {
   const oldestConnections = held.map(({ kid, age, label }) => ({
@@ -26,10 +27,13 @@ export function overloadStartLine(
   const detail =
     first && `; the oldest connection is in kid ${first.kid}, ${first.age} ms old${labelSuffix}`
   const consequence = mode === 'abrupt' ? 'new connections are closed' : 'connections are waiting'
-  const text = `overload begins: all kids are busy and ${consequence}${detail ?? ''}`
+  const parts = [
+    `overload begins: all kids are busy and ${consequence}${detail ?? ''}`,
+    ...(holders === undefined ? [] : [describeHolders(holders)]),
+    ...(isSingleByDefault ? [oneCopyHint] : []),
+  ]
   const fields = { event: 'overload.started', oldest: oldestConnections } as const
-  if (holders === undefined) return ['warn', fields, text]
-  return ['warn', { ...fields, clients: holders.clients }, `${text}; ${describeHolders(holders)}`]
+  return ['warn', { ...fields, ...(holders && { clients: holders.clients }) }, parts.join('; ')]
 }
 
 /** Names the clients if the kids had not yet done so when the overload was logged. */

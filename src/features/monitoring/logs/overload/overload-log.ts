@@ -131,7 +131,7 @@ export class OverloadLog implements ParentFeature {
     if (this.#episode?.isLogged && !previousEpisode?.isLogged) {
       const holders = this.#slotHolders === 'logged' ? undefined : this.#slotHolders
       this.#server.reporter.write(
-        overloadStartLine(this.#oldestConnections, state.settings.overload, holders),
+        overloadStartLine(this.#oldestConnections, this.#server.options, holders),
       )
       if (holders !== undefined) this.#slotHolders = 'logged'
     }

@@ -13,6 +13,7 @@ import { FakeClock } from '../../../../support/harness/fake-clock.js'
 import { ScriptedServer } from '../../scripted-server.js'
 
 const begins = 'warn: overload begins: all kids are busy and connections are waiting'
+const pool = { overload: 'graceful', isSingleByDefault: false } as const
 
 function setUp(t: Test, readBusyMs: () => number | undefined = () => undefined) {
   const clock = new FakeClock(t)
@@ -143,9 +144,16 @@ test('advanceEpisode: an overload that continues without a gap does not count as
   t.strictSame([isLogged(50), isLogged(51)], [false, true])
 })
 
+test('overload log lines: name --kids if the app runs as one copy by default', async (t) => {
+  t.match(
+    overloadStartLine([], { ...pool, isSingleByDefault: true })[2],
+    /one copy; .* --kids auto/,
+  )
+})
+
 test('overload log lines: omit unknown figures, and requests that took under 10 % of the time', async (t) => {
-  t.equal(`warn: ${overloadStartLine([])[2]}`, begins)
-  t.match(overloadStartLine([{ kid: 2, age: 7.4, label: '' }])[2], /in kid 2, 7 ms old$/)
+  t.equal(`warn: ${overloadStartLine([], pool)[2]}`, begins)
+  t.match(overloadStartLine([{ kid: 2, age: 7.4, label: '' }], pool)[2], /in kid 2, 7 ms old$/)
   const sampleCountByRequest = new Map(Object.entries({ rare: 9, tenth: 10, most: 81 }))
   const waits = new Histogram()
   waits.add(10, 5)
