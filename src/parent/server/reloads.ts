@@ -75,6 +75,8 @@ interface QueuedReload {
 export class ReloadController {
   /** Undefined until a reload has succeeded. */
   lastReport: ReloadReport | undefined
+  /** The kind of the current or last reload. */
+  kind: ReloadKind = 'normal'
   readonly changeQueue: ChangeQueue
   readonly #lifecycle: ServerLifecycle
   readonly #canUpgrade: () => boolean
@@ -383,7 +385,7 @@ export class ReloadController {
     const reason = `the canary of generation ${generation} has ended, because ${why}`
     this.#lifecycle.notifyReloadEnded(parent?.state.generations.current === generation)
     reporter.logger.info({ event: 'canary.aborted', generation }, reason)
-    if (isRunning(state)) reporter.emit('reloadFailed', { reason })
+    if (isRunning(state)) reporter.emit('reloadFailed', { reason, isCanceled: true })
     this.#reloadResult.settle(new CanaryAbortedError(reason))
   }
 
@@ -460,6 +462,7 @@ export class ReloadController {
     // Set up the result first, because the reload may finish synchronously.
     const result = new Deferred()
     this.#reloadResult = result
+    this.kind = kind
     this.#reloadAbortSignal = signal
     this.#reloadOptions = release.options
     this.#deadCanary = undefined

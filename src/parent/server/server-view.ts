@@ -3,6 +3,7 @@
 import type { PreforkdError } from '../../common/errors.js'
 import type { EventLogger } from '../../common/log-events.js'
 import type { Listener } from '../../system/sockets/listeners.js'
+import type { ReloadKind } from '../loop/features.js'
 import type { ParentView } from '../loop/parent-view.js'
 import type { SymlinkHistory } from '../loop/releases.js'
 import type { Reporter } from '../reporting/reporter.js'
@@ -29,6 +30,8 @@ export interface ServerView extends Omit<Preforker, 'log'> {
   readonly service: ServerService | undefined
   /** What the last successful reload has deployed. */
   readonly lastReload: ReloadReport | undefined
+  /** The kind of the current or last reload. */
+  readonly reloadKind: ReloadKind
   /** Whether a new parent has taken over the listeners. */
   readonly hasHandedOver: boolean
   /** A kid's report on its connections; empty if it does not answer within `timeoutMs`. */
