@@ -96,7 +96,6 @@ export const logEvents = [
   'listener.owner_only',
   'listener.loopback_only',
   'listener.opened',
-  'listener.narrowed',
   'listener.unused',
   'listener.activation_unused',
   'listener.address_not_changed',

@@ -117,9 +117,7 @@ const translatorsByField: ReadonlyMap<string, FieldTranslator> = new Map(
     watch: translateAsNote(
       'files are not watched: for development, start it with preforkd --watch',
     ),
-    listen_timeout: translateAsNote(
-      'only the reload of an exported app is limited, to 60 s; see readyTimeout',
-    ),
+    listen_timeout: translateAsNote('an app has no time limit for its start; see readyTimeout'),
     disable_logs: translateAsNote("the log is on: use logLevel 'silent'"),
     namespace: translateAsNote('commands take the name of one server, or apply to the whole file'),
     max_restarts: restartNote,

@@ -53,7 +53,7 @@ test('--env-file: later files override earlier ones, and the environment overrid
 test('--env-file: kids get the variables, and new values after a reload', {
   skip,
 }, async (t) => {
-  const program = `module.exports = (req, res) => res.end(process.env.GREETING)`
+  const program = `require('node:http').createServer((req, res) => res.end(process.env.GREETING)).listen(0)`
   const cwd = t.testdir({ 'server.cjs': program })
   const writeEnvFile = (greeting: string) =>
     writeFileSync(join(cwd, '.env'), `GREETING=${greeting}\nPREFORKD_LISTEN=127.0.0.1:0`)
@@ -79,7 +79,7 @@ test('envFile: each reload reads it again, and fails if it is gone', { skip }, a
   }
   const cwd = t.testdir({
     'server.cjs': `const { GREETING, OWN, SET, LOCAL } = process.env
-      module.exports = (req, res) => res.end([GREETING, OWN, SET, LOCAL].join())`,
+      require('node:http').createServer((req, res) => res.end([GREETING, OWN, SET, LOCAL].join())).listen(0)`,
     'preforkd.config.json': JSON.stringify(config),
     api: { '.env': 'GREETING=hello\nOWN=file\nSET=file\nLOCAL=file\nPREFORKD_KID=9' },
     local: 'LOCAL=local',

@@ -184,7 +184,7 @@ export default {
   // GUESS wait_ready: remove waitReady if the app never calls process.send('ready')
   // script: the file does not exist here: build or install it before you start
   // max_restarts: a kid that exits is restarted with backoff, and preforkd never gives up
-  // listen_timeout: only the reload of an exported app is limited, to 60 s; see readyTimeout
+  // listen_timeout: an app has no time limit for its start; see readyTimeout
   // time: the log is JSON, with a timestamp in each line
   // invented: omitted, because pm2 ignores it too
   // error_file: all output goes to a single log: see logFile
@@ -211,7 +211,7 @@ test('migrate: translates each pm2 field to an option or a note', async (t) => {
     [{ max_memory_restart: 'much' }, '// TODO max_memory_restart: omitted, because maxRss must be'],
     [{ max_memory_restart: 2_000_000 }, 'maxRss: 2000000,'],
     [{ maxMemoryRestart: '1G' }, "maxRss: '1GiB',"],
-    [{ listen_timeout: 3_000 }, '// listen_timeout: only the reload of an exported app is limited'],
+    [{ listen_timeout: 3_000 }, '// listen_timeout: an app has no time limit'],
     [{ uid: 'www', gid: 33 }, "user: 'www',\n  group: 33,"],
     [{ cwd: '/srv/shop' }, "app: '/srv/shop/s.js',\n  chdir: '/srv/shop',"],
     [

@@ -125,7 +125,7 @@ async function createDynamic(t: Test, changes: object = {}, isKidUp = false) {
 }
 
 test('DynamicListeners: each form of listen() becomes an address for the parent', async (t) => {
-  const { claims, claim } = await createDynamic(t)
+  const { claim } = await createDynamic(t)
   const umask = process.umask(0o077)
   t.teardown(() => void process.umask(umask))
   for (const [request, address] of [
@@ -140,16 +140,6 @@ test('DynamicListeners: each form of listen() becomes an address for the parent'
   ] as const) {
     t.strictSame(claim(request), { line: `listen ${address}`, result: { code: 'EACCES' } })
   }
-  restoreProperties(t, process.env, ['PORT'])
-  for (const [text, address] of [
-    ['81', '[::]:81'],
-    ['none', '8000'],
-  ]) {
-    process.env.PORT = text
-    const options = claims.addressForExportedApp()
-    t.equal(claim({ ...options, options }).line, `export ${address}`)
-  }
-  t.equal(claim({ port: 82 }).line, 'listen [::]:82', "the app's own call is not for its export")
 })
 
 test('DynamicListeners: a server for one client, or a probe in a kid that is up, is not shared', async (t) => {
