@@ -12,3 +12,8 @@ export function canonicalHost(host: string): string {
 export function isSameHost(one: string | undefined, other: string | undefined): boolean {
   return (one && canonicalHost(one)) === (other && canonicalHost(other))
 }
+
+/** Whether only this machine can reach an IP address. No host at all means every interface. */
+export function isLoopbackHost(host = '::'): boolean {
+  return /^(::1$|(::ffff:)?127\.)/.test(canonicalHost(host))
+}

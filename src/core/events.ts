@@ -33,7 +33,12 @@ export type Event =
       recordedAt?: number | undefined
     }
   /** A kid sent an invalid protocol line or message. `detail` is the explanation for the log. */
-  | { type: 'protocolViolation'; kid: KidNumber; reason?: 'bad message'; detail: string }
+  | {
+      type: 'protocolViolation'
+      kid: KidNumber
+      reason?: 'bad message' | 'public port'
+      detail: string
+    }
   /** A kid closed its status pipe or its command pipe. Most likely it is exiting. */
   | { type: 'hangup'; kid: KidNumber }
   /**
@@ -69,8 +74,8 @@ export type Event =
   | ({ type: 'listenerTampered' } & TamperReport)
   /** An app opened a listener. It gets the next number, or the one that it had before. */
   | { type: 'opened'; listener: ListenerNumber; depthKnown: boolean; port?: number | undefined }
-  /** An app has chosen a more private address, so shut this listener although kids serve it. */
-  | { type: 'listenerNarrowed'; listener: ListenerNumber }
+  /** An app needs this listener's port for another address, so shut it although kids hold it. */
+  | { type: 'listenerVacated'; listener: ListenerNumber }
   /**
    * A kid's app started or stopped serving a listener. `atOnce`: shut the listener immediately,
    * because the app that closed its server needs the address.
@@ -232,6 +237,7 @@ export type KillReason =
   | 'closed its pipe' // but did not exit
   | 'accepts nothing' // answers 0 while other kids accept from the same backlog
   | 'bad listener' // its fd is no longer a listening socket
+  | 'public port' // its app asks for loopback, on a port that has to stay public
   | 'failed reload' // not up yet when its generation was abandoned
   | 'quick stop' // did not exit promptly after `quit`
   | 'asked' // an operator requested it

@@ -16,8 +16,8 @@ import { markForReplacement } from './kids/recycling.js'
 import { onKidSuspended } from './kids/suspended-kids.js'
 import { endOldestDrain, killKid, markDraining, removeDeadKid } from './kids/termination.js'
 import {
-  onListenerNarrowed,
   onListenerOpened,
+  onListenerVacated,
   onListeningChanged,
 } from './listeners/app-listeners.js'
 import { countListenerWakeup } from './listeners/backlog-length-check.js'
@@ -107,7 +107,7 @@ const eventHandlers: {
   },
   listenerTampered: onListenerTampered,
   opened: onListenerOpened,
-  listenerNarrowed: onListenerNarrowed,
+  listenerVacated: onListenerVacated,
   listeningChanged: onListeningChanged,
   fork: onFork,
   appReady: onAppReady,

@@ -96,10 +96,10 @@ function classifyClose(
   return isRecent && (hasOtherPort || kid.unit !== undefined) ? 'free' : 'close'
 }
 
-/** Handles an app that has chosen a more private address than this listener's. */
-export function onListenerNarrowed(
+/** Handles an app that needs this listener's port for another address. */
+export function onListenerVacated(
   step: Step,
-  event: Extract<Event, { type: 'listenerNarrowed' }>,
+  event: Extract<Event, { type: 'listenerVacated' }>,
 ): void {
   shutDownListener(step, getListener(step.state, event.listener))
 }

@@ -23,7 +23,7 @@ export type FeatureEvent = Extract<
       | 'upgrading'
       | 'inspected'
       | 'listenerTampered'
-      | 'listenerNarrowed'
+      | 'listenerVacated'
       | 'listeningChanged'
       | 'traffic'
       | 'responses'

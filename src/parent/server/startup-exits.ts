@@ -71,7 +71,7 @@ export class StartupExitTracker {
   /** Records why the parent kills a kid, if that can explain a failed start. */
   onKill(kid: number, reason: KillReason, detail: string): void {
     if (reason === 'ready timeout') this.onReadyTimeout(kid)
-    else if (reason === 'protocol' || reason === 'bad message') {
+    else if (reason === 'protocol' || reason === 'bad message' || reason === 'public port') {
       this.#violationsByKid.set(kid, `${reason}: ${detail}`)
     }
   }

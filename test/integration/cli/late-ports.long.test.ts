@@ -174,14 +174,14 @@ test('a reload warns that another address on the same port needs a stop and a st
   // Each kid probes another address first, which must not cause a warning.
   const probe = `await new Promise((resolve) => { const s = open(${port}, '127.0.0.2').on('listening', () => s.close(resolve)) })`
   const controlFlags = ['--control', join(shortTempDirectory(t), 'control')]
-  const wildcardSource = `${probe}; open(${port}, '0.0.0.0')`
-  const { deploy, run } = await start(t, wildcardSource, '--kids', '2', ...controlFlags)
+  const localSource = `${probe}; open(${port})`
+  const { deploy, run } = await start(t, localSource, '--kids', '2', ...controlFlags)
   t.same(run.lines(/requires a stop and a start/), [])
-  deploy.write(programSource(`open(${port})`))
+  deploy.write(programSource(`open(${port}, '0.0.0.0')`))
   const [first, ...others] = (await runForStdout(t, ['reload', ...controlFlags]))
     .trimEnd()
     .split('\n')
-  const warning = `the program asks for 127.0.0.1:${port}, but the server still listens on 0.0.0.0:${port}: moving the app to another address on the same port requires a stop and a start`
+  const warning = `the program asks for 0.0.0.0:${port}, but the server still listens on 127.0.0.1:${port}: moving the app to another address on the same port requires a stop and a start`
   t.match(first, /^reloaded /)
   t.same(others, [warning], 'the command prints the warning')
   await run.logged(/^reloaded: generation 2/)

@@ -387,6 +387,7 @@ export class Checks {
       'memory limit': false,
       protocol: false,
       'bad message': false,
+      'public port': false,
       'closed its pipe': false,
       'accepts nothing': false,
       'bad listener': false,

@@ -26,6 +26,7 @@ const zeroKillsByReason: Readonly<Record<KillReason, 0>> = {
   'closed its pipe': 0,
   'accepts nothing': 0,
   'bad listener': 0,
+  'public port': 0,
   'failed reload': 0,
   'quick stop': 0,
   asked: 0,

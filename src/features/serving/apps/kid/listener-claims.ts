@@ -36,6 +36,11 @@ export interface ListenerClaims {
    * address.
    */
   releaseListeners(listeners: readonly ListenerAddress[], immediately: boolean): void
+  /**
+   * Asks the parent to shut a listener that is public although the app has asked for loopback, or
+   * the reverse, and returns whether it did. The option `listen` overrides the app, and lacks this.
+   */
+  vacateListener?(listener: number): boolean
   /** The addresses at which the app is still expected to listen. */
   readonly missingAddresses: readonly string[]
   /** Stops waiting for the missing addresses. */

@@ -8,7 +8,7 @@ import { type AddressInfo, isIP, Server } from 'node:net'
 import { constants } from 'node:os'
 import { getSystemErrorMap } from 'node:util'
 import { loadBuiltinModule } from '../../../../common/builtins.js'
-import { canonicalHost, isSameHost } from '../../../../common/ip-address.js'
+import { canonicalHost, isLoopbackHost, isSameHost } from '../../../../common/ip-address.js'
 import { replaceListeners, type StoredListener } from '../../../../kid/runtime/handler/listeners.js'
 import type { ConnectionSocket } from '../../sockets/connection-socket.js'
 import { lingeringSockets } from '../../sockets/lingering-close.js'
@@ -148,6 +148,29 @@ export class ServerInterceptor {
       this.#releaseForReopening(listeningServer)
       this.#events.onUnsharedListen(request.path ?? `port ${request.port}`, server, request)
       listenExclusively(server, request)
+    }
+  }
+
+  /**
+   * Reopens each server that has asked for loopback and got a public listener, or the reverse,
+   * because its port was open already. If the parent cannot close a public listener, it kills this
+   * kid instead. Call this before such a server can get a client, but not while it may be a probe:
+   * a move resets the clients in the backlog.
+   */
+  moveMisplacedServers(): void {
+    for (const entry of [...this.#listeningServers.values()]) {
+      const { server, request, listeners } = entry
+      const [{ number, host, port = 0 } = { number: 0 }] = listeners
+      if (host === undefined || isLoopbackHost(host) === isLoopbackHost(request.host)) continue
+      if (this.#listeningServers.get(server) !== entry) continue
+      if (!this.#listenerClaims.vacateListener?.(number)) continue
+      const sharers = [...this.#listeningServers.values()].filter((other) =>
+        other.listeners.some((each) => each.number === number),
+      )
+      // This server goes first. If another program has its address, it then gets EADDRINUSE.
+      const moving = new Set([entry, ...sharers])
+      for (const each of moving) this.#releaseForReopening(each)
+      for (const each of moving) this.#startListening(each.server, { ...each.request, port })
     }
   }
 

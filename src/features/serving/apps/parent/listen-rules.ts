@@ -1,6 +1,8 @@
 /** Decides what an app gets for its call of `listen()`. Pure. */
 
+import { isLoopbackHost } from '../../../../common/ip-address.js'
 import type { KidNumber, ListenerNumber } from '../../../../core/id-types.js'
+import { isExiting } from '../../../../core/kids/kid-states.js'
 import type { KidView, StateView } from '../../../../core/state-view.js'
 import { isClusterWorker } from '../../../../core/units/members.js'
 import {
@@ -26,6 +28,8 @@ export interface ListenFacts {
   readonly kid: KidNumber
   readonly kids: StateView['kids']
   readonly listeners: readonly ListenerSnapshot[]
+  /** Whether a new parent is starting, which uses the same sockets. */
+  readonly isUpgrading: boolean
   /** Whether the app may use the parent's privileges. */
   readonly mayUsePrivileges: boolean
   readonly firstUnprivilegedPort: number
@@ -62,6 +66,32 @@ export function decideListen(address: ListenAddress, facts: ListenFacts): Listen
   const isMoving = old.length > 0 && kids.get(kid)?.stage === 'up'
   const next = decideOpen(address, facts)
   return isMoving ? { type: 'replace', old, next } : next
+}
+
+/**
+ * Decides for an app that has asked for loopback and got the public `listener`, or the reverse.
+ * Returns the listeners to shut so that the app can move, or else whether its kid may stay there.
+ */
+export function decideMove(
+  listener: ListenerSnapshot,
+  facts: ListenFacts,
+): ListenerSnapshot[] | 'stay' | 'kill' {
+  // The user has chosen the address of an activated socket.
+  if (listener.isActivated) return 'stay'
+  const isLoopback = ({ address }: ListenerSnapshot) =>
+    address.kind === 'tcp' && isLoopbackHost(address.host)
+  const old = facts.listeners
+    .filter((each) => each.isOpen && hasSamePort(each.address, listener.address))
+    .filter((each) => isLoopback(each) === isLoopback(listener))
+  // A starting kid of the same release is about to move too.
+  const { generation } = facts.kids.get(facts.kid) ?? {}
+  const others = [...facts.kids.values()]
+    .filter((each) => each.number !== facts.kid && !isExiting(each))
+    .filter((each) => each.stage === 'up' || each.generation !== generation)
+  const isNeeded = ({ number, inherited }: ListenerSnapshot) =>
+    inherited || facts.isUpgrading || others.some((each) => each.servedListeners?.has(number))
+  if (!old.some(isNeeded) && decideOpen(listener.address, facts).type === 'open') return old
+  return isLoopback(listener) ? 'stay' : 'kill'
 }
 
 /**

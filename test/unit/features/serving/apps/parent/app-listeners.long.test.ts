@@ -170,6 +170,7 @@ test('listen requests: a new kid is expected to open the listeners that all runn
   server.bringUp(2)
   const { settings } = connect(server.reload())
   t.strictSame(settings?.places?.usual, [1])
+  t.equal(settings?.portWaitMs, 10_000)
   feature.close()
   t.strictSame(Object.values(settings?.places?.spares ?? {}).filter(isOpen), [])
 })

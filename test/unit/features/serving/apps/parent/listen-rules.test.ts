@@ -1,6 +1,7 @@
 import { test } from 'tap'
 import {
   decideListen,
+  decideMove,
   type ListenDecision,
   type ListenerSnapshot,
   type ListenFacts,
@@ -71,9 +72,39 @@ const rows: [name: string, address: string, facts: Partial<ListenFacts>, expecte
 ]
 
 test('decideListen: reuse, open, replace, private or refuse', async (t) => {
-  const base = { kid: 1, kids: kidsOf({}), listeners: [] }
+  const base = { kid: 1, kids: kidsOf({}), listeners: [], isUpgrading: false }
   for (const [name, address, changes, expected] of rows) {
     const facts = { ...base, mayUsePrivileges: true, firstUnprivilegedPort: 1_024, ...changes }
     t.equal(summarize(decideListen(parseListenAddress(address), facts)), expected, name)
+  }
+})
+
+test('decideMove: shuts a listener that nobody else needs, and never leaves one public', async (t) => {
+  const needs = (kid: object) => ({ kids: kidsOf({}, { ...serving, ...kid }) })
+  const second = (text: string) => listenerAt(text, { number: 1 })
+  // biome-ignore format: a table
+  const moves: [name: string, facts: Partial<ListenFacts>, expected: string | number[]][] = [
+    ['one copy to loopback', has(everywhere), [0]],
+    ['one copy from loopback', has(local), [0]],
+    ['both addresses of localhost', { listeners: [listenerAt(local), second('[::1]:3000')] }, [0, 1]],
+    ['beside a public address', { listeners: [listenerAt(local), second('10.0.0.1:3000')] }, [0]],
+    ['beside another port', { listeners: [listenerAt(local), second('127.0.0.1:3001')] }, [0]],
+    ['a pool to loopback', { ...has(everywhere), ...needs({}) }, 'kill'],
+    ['a pool from loopback', { ...has(local), ...needs({}) }, 'stay'],
+    ['beside a draining kid', { ...has(everywhere), ...needs({ stage: 'leaving' }) }, [0]],
+    ['beside a starting peer', { ...has(everywhere), ...needs({ stage: 'pending' }) }, [0]],
+    ['beside a starting old kid', { ...has(everywhere), ...needs({ stage: 'pending', generation: 1 }) }, 'kill'],
+    ['after a peer has moved', { listeners: [listenerAt(everywhere, { isOpen: false }), second(local)] }, []],
+    ['in the new parent', has(everywhere, { inherited: true }), 'kill'],
+    ['in the old parent', { ...has(everywhere), isUpgrading: true }, 'kill'],
+    ['an activated socket', has(everywhere, { isActivated: true, inherited: true }), 'stay'],
+    ['a port that could not be opened again', { ...has('0.0.0.0:80'), ...unprivileged }, 'kill'],
+  ]
+  const base = { kid: 1, kids: kidsOf({}), listeners: [], isUpgrading: false }
+  for (const [name, changes, expected] of moves) {
+    const facts = { ...base, mayUsePrivileges: true, firstUnprivilegedPort: 1_024, ...changes }
+    const decision = decideMove(facts.listeners[0] as ListenerSnapshot, facts)
+    const actual = typeof decision === 'string' ? decision : decision.map(({ number }) => number)
+    t.strictSame(actual, expected, name)
   }
 })
