@@ -33,23 +33,53 @@ const printEnvironmentScript = `
  * Running the file again would not update them: dotenv and `process.loadEnvFile` never overwrite a
  * variable, and an import such as `dotenv/config` runs only once per process. So a file that may
  * set variables first runs in a child process, whose values replace the old ones. If the child
- * fails, the old values stay.
+ * fails, the old values stay. If the file extends such a value again, it runs once more.
  */
 export async function withFreshVariables<T>(
   { file, url, timeoutMs }: { file: string; url: string; timeoutMs: number },
   load: () => Promise<T>,
 ): Promise<T> {
   hasStaleVariables = false
-  if (changingConfigFile === file && (originalValues.size > 0 || (await hasImports(file)))) {
+  const isRerun = changingConfigFile === file
+  if (isRerun && (originalValues.size > 0 || (await hasImports(file)))) {
     await refreshVariables(url, timeoutMs)
   }
   changingConfigFile = file
   const envBefore = { ...process.env }
   try {
-    return await load()
+    const loaded = await load()
+    // The options may contain the doubled values, so it is not enough to correct the variables.
+    return isRerun && resetExtendedVariables(envBefore) ? await load() : loaded
   } finally {
     recordChanges(envBefore, process.env)
   }
+}
+
+/**
+ * Resets the variables in which a line such as `process.env.DB += '?ssl=1'` has extended its own
+ * result, and returns whether there were any. Any other new value may be the only valid one.
+ */
+function resetExtendedVariables(envBefore: NodeJS.ProcessEnv): boolean {
+  const original = originalEnvironment()
+  let hasReset = false
+  for (const name of originalValues.keys()) {
+    const [before, after] = [envBefore[name], process.env[name]]
+    if (!before || after === before || !after?.includes(before)) continue
+    setVariable(process.env, name, withoutAdditions(before, after) ?? original[name])
+    hasReset = true
+  }
+  return hasReset
+}
+
+/**
+ * Takes from `before` what `after` has added to it again. What is left may come from an import such
+ * as `dotenv/config`, which does not run again. Undefined if `before` lacks those additions.
+ */
+function withoutAdditions(before: string, after: string): string | undefined {
+  const start = after.indexOf(before)
+  const [prefix, suffix] = [after.slice(0, start), after.slice(start + before.length)]
+  const base = before.slice(prefix.length, before.length - suffix.length)
+  return `${prefix}${base}${suffix}` === before ? base : undefined
 }
 
 /** Whether the last load failed to refresh the variables. */
