@@ -52,12 +52,6 @@ static int session_of(int pid) {
   return (int)getsid(pid);
 }
 
-/* isForeground(fd): 1 if this process is in the foreground group of that terminal, otherwise 0. */
-static int is_foreground(int fd) {
-  pid_t group = tcgetpgrp(fd);
-  return group == -1 ? -1 : group == getpgrp();
-}
-
 #ifdef __linux__
 /*
  * setGroupCapability(on): adds CAP_SETGID to this thread's effective set, or removes it. It stays
@@ -177,7 +171,6 @@ const struct function process_calls[] = {
   { "descriptorLimit", .none = descriptor_limit },
   { "pageSize", .none = page_size },
   { "sessionOf", .one = session_of },
-  { "isForeground", .one = is_foreground },
   { "setGroupCapability", .one = ONLY_LINUX(set_group_capability) },
   { "probeSeccomp", .none = ONLY_LINUX(probe_seccomp) },
   { "parentDeathSignal", .one = ONLY_LINUX(parent_death_signal) },

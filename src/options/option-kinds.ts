@@ -139,7 +139,8 @@ export function choiceKind<const Word extends string>(
     placeholder,
     parse(input, label) {
       const word = normalizeKeyword(input)
-      return words.find((each) => each === word) ?? throwInvalidValue(label, expected, input)
+      const choice = words.find((each) => each.toLowerCase() === word)
+      return choice ?? throwInvalidValue(label, expected, input)
     },
     format: String,
   }

@@ -47,8 +47,8 @@ interface ReadCommand {
  *
  * Only for preforkd's own kids:
  *
- * - `interrupt`: the user pressed Ctrl-C. A kid has its own session, so on exit it forwards the
- *   signal to the processes that its handler started.
+ * - `interrupt`: SIGINT is stopping the server, so the drain calls the app's listeners for that
+ *   signal. A kid has its own session, so on exit it forwards the signal to its child processes.
  * - `hurry`: the server is stopping, so a draining kid has `stopTimeout` instead of `leaveTimeout`.
  * - `awaited`: new clients will wait for this kid's exit, so drain as with `reloadStep: 0`.
  * - `rebalance`: close the connection after each of the next few responses, so that a canary gets

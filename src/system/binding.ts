@@ -130,8 +130,6 @@ export interface Binding {
   replace(fd: number, source: number): SyscallResult
   /** getsid, which also works for a process that /proc hides. */
   sessionOf(pid: number): SyscallResult
-  /** 1 if this process is in the foreground group of the terminal `fd`, otherwise 0. */
-  isForeground(fd: number): SyscallResult
   /**
    * Adds CAP_SETGID to this thread's effective capabilities, or removes it. Returns 1, or 0 if
    * there was nothing to change. Linux only.

@@ -1,18 +1,23 @@
-/**
- * Runs the app's own SIGTERM listeners as if the signal arrived now, and follows their progress.
- */
+/** Runs the app's SIGTERM or SIGINT listeners as if the signal arrived now, and follows them. */
 
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import { types } from 'node:util'
 import type { Kid } from '../runtime/handler/handler.js'
 import { findListeners } from '../runtime/handler/listeners.js'
+import type { KidStartupInfo } from '../runtime/loop/startup-info.js'
 import { describePendingCount, type PendingItem } from './unfinished-work.js'
 
 /** The listener for signals that only the parent handles. */
 export const ignoreSignal = () => {}
 
+/** A SIGINT that reaches a kid this long before the parent's `interrupt` was sent to both. */
+const sameSigintWindowMs = 1_000
+
+type ListenerChoice = [signal: 'SIGTERM' | 'SIGINT', kidListener: () => void]
+
 export interface SignalledKid {
+  readonly startupInfo: KidStartupInfo
   readonly handle: Kid
   readonly runsApp: boolean
   announceAndDrain(reason: string): void
@@ -23,12 +28,16 @@ export class ShutdownSignal {
   receivedAt: number | undefined
   /** Whether the app has signalled itself again (NestJS, signal-exit), or its loop is empty. */
   isDone = false
+  /** Whether SIGINT is stopping the server. */
+  isInterrupted = false
   readonly #kid: SignalledKid
   readonly #onDone: () => void
   /** How many listeners have returned a promise that has not settled. */
   #runningListenerCount = 0
   /** How many ref'd timers and intervals there were before the listeners ran. */
   #timerCountBeforeSignal = 0
+  /** When a real SIGINT last reached the app's own listeners. */
+  #sigintAt = Number.NEGATIVE_INFINITY
 
   constructor(kid: SignalledKid, onDone: () => void) {
     this.#kid = kid
@@ -43,6 +52,22 @@ export class ShutdownSignal {
     this.#kid.announceAndDrain('SIGTERM')
   }
 
+  /** The kid's own listener for SIGINT, which alone starts no drain. */
+  readonly onSigint = (): void => {
+    if (!hasAppListeners('SIGINT', this.onSigint)) return
+    this.#sigintAt = performance.now()
+    if (this.isInterrupted) this.#markReceived()
+  }
+
+  /**
+   * Handles `interrupt`. Supervisors such as pm2 signal the kids too, and the app's listeners must
+   * not run again: many take a second SIGINT as the order to exit at once.
+   */
+  onInterrupt(): void {
+    this.isInterrupted = true
+    if (performance.now() - this.#sigintAt < sameSigintWindowMs) this.#markReceived()
+  }
+
   /** Whether the app or its framework listens for the signal, or did when it arrived. */
   get hasListeners(): boolean {
     return this.receivedAt !== undefined || hasOtherListeners(...this.#chooseSignal)
@@ -50,8 +75,7 @@ export class ShutdownSignal {
 
   /** The same, without signal-exit, which many packages load and which only ends the process. */
   get hasOwnListeners(): boolean {
-    if (this.receivedAt !== undefined) return true
-    return countOtherListeners(...this.#chooseSignal) > countSignalExitListeners()
+    return this.receivedAt !== undefined || hasAppListeners(...this.#chooseSignal)
   }
 
   /** What shows that the listeners are still running, even if no work of the app is tracked. */
@@ -98,15 +122,17 @@ export class ShutdownSignal {
     process.on(signal, this.#markDone).off(signal, ignoreSignal)
   }
 
-  /** pm2 stops apps with SIGINT, so one that was written for pm2 may listen only for that. */
-  get #chooseSignal(): [signal: 'SIGTERM' | 'SIGINT', kidListener: () => void] {
-    const sigtermCount = countOtherListeners('SIGTERM', this.onSigterm)
+  /** If the app has no listener for the signal that it should get, the other's stand in. */
+  get #chooseSignal(): ListenerChoice {
+    const { runsApp, startupInfo } = this.#kid
+    const sigterm: ListenerChoice = ['SIGTERM', this.onSigterm]
+    if (!runsApp) return sigterm
+    const sigint: ListenerChoice = ['SIGINT', this.onSigint]
+    const prefersSigint = this.isInterrupted || startupInfo.settings.stopSignal === 'SIGINT'
+    const [preferred, other] = prefersSigint ? [sigint, sigterm] : [sigterm, sigint]
     // signal-exit listens for both signals, but an app may have removed its listeners.
-    const expectsSigint =
-      this.#kid.runsApp &&
-      sigtermCount <= countSignalExitListeners() &&
-      countOtherListeners('SIGINT', ignoreSignal) > sigtermCount
-    return expectsSigint ? ['SIGINT', ignoreSignal] : ['SIGTERM', this.onSigterm]
+    const otherHasMore = countOtherListeners(...other) > countOtherListeners(...preferred)
+    return otherHasMore && !hasAppListeners(...preferred) ? other : preferred
   }
 
   #markReceived(): void {
@@ -135,6 +161,10 @@ export function waitForEmptyLoop(): Promise<unknown> {
 
 function hasOtherListeners(signal: NodeJS.Signals, kidListener: () => void): boolean {
   return countOtherListeners(signal, kidListener) > 0
+}
+
+function hasAppListeners(signal: NodeJS.Signals, kidListener: () => void): boolean {
+  return countOtherListeners(signal, kidListener) > countSignalExitListeners()
 }
 
 function countOtherListeners(signal: NodeJS.Signals, kidListener: () => void): number {

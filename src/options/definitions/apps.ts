@@ -45,6 +45,14 @@ export const appOptionDefinitions = {
     consumers: ['kid'],
     requiredOptions: { options: { app: 'any' }, reason: 'a handler module uses teardown instead' },
   },
+  stopSignal: {
+    kind: choiceKind(['SIGTERM', 'SIGINT']),
+    default: 'SIGTERM',
+    description:
+      "The signal whose listeners a kid calls to shut down the app. A stop by SIGINT calls those for SIGINT. If the app has none for that signal, the other signal's stand in.",
+    consumers: ['kid'],
+    requiredOptions: { options: { app: 'any' }, reason: 'a handler module uses teardown instead' },
+  },
   clusterPrimary: {
     kind: choiceKind(['on', 'off']),
     default: 'on',

@@ -8,7 +8,7 @@ export const serviceOptionDefinitions = {
     kind: choiceKind(['on', 'off']),
     default: 'off',
     description:
-      'Use defaults for a container: log to stdout with severities, stop within 9s, treat SIGINT as SIGTERM, ignore SIGWINCH, and serve a handler on all interfaces.',
+      'Use defaults for a container: log to stdout with severities, stop within 9s, ignore SIGWINCH, and serve a handler on all interfaces.',
     consumers: ['parent'],
     changeRequires: 'restart',
     isIgnoredByCheck: true,

@@ -95,7 +95,9 @@ export class ServerLifecycle {
   #stage: LifecycleStage = 'new'
   /** Whether `start` has resolved, even if a stop had begun by then. */
   #hasStarted = false
-  /** Set by Ctrl-C and by fatal errors. */
+  /** Whether SIGINT has begun the stop. */
+  #isInterrupted = false
+  /** Set by fatal errors. */
   #skipsStopDelay = false
   #cancelStopDelay = (): void => {}
   #openedListeners: readonly KeyedListener[] = []
@@ -253,10 +255,9 @@ export class ServerLifecycle {
     return this.closed.promise
   }
 
-  /** Handles Ctrl-C, just before the server is stopped. */
+  /** Handles SIGINT, just before the server is stopped. */
   onInterrupt(): void {
-    // A server in a terminal has no load balancer to wait for.
-    this.#skipsStopDelay = true
+    this.#isInterrupted = true
     this.parent?.sendCommand('interrupt')
   }
 
@@ -294,6 +295,7 @@ export class ServerLifecycle {
     // A unit is the whole pool, and comes up as a whole, workers first.
     const isComplete = record !== undefined && isInClusterUnit(record)
     if (record?.unit === undefined || this.#upKidCount === 0) this.#upKidCount++
+    if (this.#isInterrupted) this.parent?.sendCommand('interrupt', kid)
     if (this.#stage === 'stopDelay') this.parent?.sendCommand('closing', kid)
     if (this.parent?.state.phase === 'draining') this.parent.sendCommand('hurry', kid)
     if (isComplete || this.#hasReadyTimeoutPassed || this.#upKidCount >= this.options.startKids)

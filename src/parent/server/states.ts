@@ -66,6 +66,11 @@ export function isStopping(state: ServerState): boolean {
   return serverStates.indexOf(state) >= serverStates.indexOf('stopDelay')
 }
 
+/** Whether the server is in a stop that can still be made quick. */
+export function isStoppingGracefully(state: ServerState): boolean {
+  return state === 'stopDelay' || state === 'draining'
+}
+
 type RequestOutcome =
   | 'run'
   | 'queue' // the `ChangeQueue` runs it after the reload or upgrade in progress
@@ -82,7 +87,7 @@ type OutcomesFor<States> = { readonly [Index in keyof States]: RequestOutcome }
 const outcomesByRequest = {
   //          new     starting running reloading canary  upgrading parked  stopDelay draining quitting stopped
   SIGTERM:   [run,    run,     run,    run,      run,    run,      run,    ignore,   ignore,  ignore,  ignore],
-  SIGINT:    [run,    run,     run,    run,      run,    run,      run,    run,      run,     ignore,  ignore],
+  SIGINT:    [run,    run,     run,    run,      run,    run,      run,    ignore,   ignore,  ignore,  ignore],
   SIGQUIT:   [run,    run,     run,    run,      run,    run,      run,    run,      run,     ignore,  ignore],
   SIGHUP:    [defer,  defer,   run,    queue,    queue,  queue,    run,    ignore,   ignore,  ignore,  ignore],
   SIGUSR1:   [run,    run,     run,    run,      run,    run,      run,    run,      run,     run,     run],

@@ -26,9 +26,8 @@ export function readProcessStat(pid: number | 'self') {
     state: fields[0] as string,
     /** The pid of its parent. */
     parent: numberField(1),
-    /** Its process group, and the foreground group of its terminal. */
+    /** Its process group. */
     group: numberField(2),
-    foreground: numberField(5),
     /** CPU time since its start, in milliseconds. */
     cpu: (numberField(11) + numberField(12)) * clockTickMs,
     /** Its start time, in clock ticks since boot. */

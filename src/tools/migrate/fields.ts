@@ -111,7 +111,7 @@ const translatorsByField: ReadonlyMap<string, FieldTranslator> = new Map(
     ),
     filter_env: translateAsTodo("kids inherit all variables: to remove one, set it to '' in env"),
     shutdown_with_message: translateAsTodo(
-      'there is no such message: the app receives SIGTERM, or SIGINT if it handles only that',
+      'there is no such message: the app receives SIGINT, or SIGTERM if it handles only that',
     ),
     post_update: translateAsTodo('run these commands in your deploy script'),
     watch: translateAsNote(

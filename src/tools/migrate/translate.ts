@@ -70,6 +70,8 @@ export function translateApp(
     if (fields.has('wait_ready')) addWaitReadyOption(builder, source)
     addRestartOptions(builder, fields, listens)
   }
+  // pm2 stops every app with SIGINT.
+  builder.setOption('stopSignal', 'SIGINT', 'script')
   if (fields.get('treekill') !== false) builder.setOption('killChildren', 'on', 'treekill')
   addFileOptions(builder, fields, { cwd, directory })
   addVariables(builder, fields, variables, context)

@@ -70,11 +70,10 @@ test('CLI: gets ready, serves, ignores irrelevant signals, and finishes connecti
 /** A further SIGTERM within this time counts as the same one. */
 const duplicateTermWindowMs = 1_000
 
-test('CLI: SIGINT, SIGQUIT and a later SIGTERM stop at once, but a duplicate SIGTERM does not', async (t) => {
+test('CLI: SIGQUIT and a later SIGTERM or SIGINT stop at once, but a duplicate does not', async (t) => {
   for (const [first, then] of [
-    ['SIGINT'],
     ['SIGQUIT'],
-    ['SIGTERM', 'SIGINT'],
+    ['SIGINT', 'SIGINT'],
     ['SIGTERM', 'SIGTERM'],
   ] as const) {
     const run = await startServer(t, [...handlerFlags('holds'), '--stop-timeout', '1h'])
@@ -83,7 +82,7 @@ test('CLI: SIGINT, SIGQUIT and a later SIGTERM stop at once, but a duplicate SIG
     run.signal(first)
     if (then !== undefined) {
       await run.logged(/^stops gracefully/)
-      run.signal('SIGTERM')
+      run.signal(first)
       await letTimePass(duplicateTermWindowMs)
       heldClient.send('still there')
       await heldClient.waitFor(/still there/)

@@ -43,7 +43,7 @@ function documentedOutcome(pair: readonly Signal[]): {
     const facts = {
       hasWaitingSupervisor: false,
       isOnTerminal: false,
-      msSinceSigterm: undefined,
+      msSinceStopSignal: undefined,
       msSinceTerminalClosed: undefined,
     }
     const situation = { state, isUpgrading, ...facts }

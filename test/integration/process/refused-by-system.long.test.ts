@@ -49,7 +49,7 @@ test('stop: a parent that may not signal its kids stops them through their pipes
   const runOptions = { node: 'setpriv', flags: ['--bounding-set', '-kill', process.execPath] }
   const args = ['--handler', fixture('handlers/says-its-pid.js'), '--kids', '2', '--user', 'nobody']
   const server = await ServerUnderLoad.ready(t, args, undefined, runOptions)
-  server.signal('SIGINT')
+  server.signal('SIGQUIT')
   t.equal(await server.run.end(t), 0, 'exit code')
   t.strictSame(unexpectedWarnings(server.run.log), [])
 })

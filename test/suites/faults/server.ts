@@ -290,7 +290,7 @@ export class Server extends TestProcess {
     // signal.
     if (this.isLibrary && this.exit === undefined)
       void this.sendCommand('stop', graceful).catch(() => {})
-    else this.signal(graceful ? 'SIGTERM' : 'SIGINT')
+    else this.signal(graceful ? 'SIGTERM' : 'SIGQUIT')
     await withTimeout(this.ended, 'the server to end', 40_000)
     await waitUntil(() => !this.isRunning, 'the last parent to end')
   }

@@ -3,7 +3,12 @@
  * gunicorn and nginx.
  */
 
-import { isStopping, outcomeOf, type ServerState } from '../../../parent/server/states.js'
+import {
+  isStopping,
+  isStoppingGracefully,
+  outcomeOf,
+  type ServerState,
+} from '../../../parent/server/states.js'
 
 /** The signals that a service handles. */
 export const handledSignals = [
@@ -20,11 +25,11 @@ export const handledSignals = [
 export type Signal = (typeof handledSignals)[number]
 
 /**
- * One SIGTERM may be delivered several times: `npm start`, tini and systemd signal the whole
- * process group, and its members forward the signal. So a SIGTERM within this time of the first
- * counts as the same one.
+ * One SIGTERM or SIGINT may be delivered several times: a terminal, tini and systemd signal the
+ * whole process group, and members such as `npm start` forward the signal. So another within this
+ * time of the first counts as the same one.
  */
-export const duplicateSigtermWindowMs = 1_000
+export const duplicateSignalWindowMs = 1_000
 
 /**
  * When a terminal closes, the kernel and the shell send SIGHUP to everything started on it, and
@@ -56,8 +61,8 @@ export interface SignalContext {
   isOnTerminal: boolean
   /** The option `container` is on. `docker run` forwards SIGWINCH even without a terminal. */
   isInContainer?: boolean
-  /** Milliseconds since the first SIGTERM; undefined if there was none. */
-  msSinceSigterm: number | undefined
+  /** Milliseconds since the first SIGTERM or SIGINT; undefined if there was none. */
+  msSinceStopSignal: number | undefined
   /**
    * Milliseconds since the parent's terminal closed; undefined if it is still open or there never
    * was one.
@@ -85,12 +90,14 @@ export function actionForSignal(signal: Signal, context: SignalContext): SignalA
     isUpgrading,
     hasWaitingSupervisor,
     isOnTerminal,
-    msSinceSigterm = 0,
+    msSinceStopSignal = 0,
     msSinceTerminalClosed,
   } = context
-  // Only a second SIGTERM makes a stop quick, even if the stop began before the first one.
-  if (signal === 'SIGTERM' && state === 'draining' && msSinceSigterm >= duplicateSigtermWindowMs)
-    return 'quit'
+  // Only a second signal makes a stop quick, even if the stop began before the first one.
+  if (msSinceStopSignal >= duplicateSignalWindowMs) {
+    if (signal === 'SIGTERM' && state === 'draining') return 'quit'
+    if (signal === 'SIGINT' && isStoppingGracefully(state)) return 'quit'
+  }
   // The terminal is gone, so nobody would see the server any more.
   if (signal === 'SIGHUP' && isTerminalHangup(msSinceTerminalClosed) && !isStopping(state))
     return 'stop'
@@ -105,7 +112,7 @@ export function actionForSignal(signal: Signal, context: SignalContext): SignalA
 
 const actionBySignal: Readonly<Record<Signal, SignalAction>> = {
   SIGTERM: 'stop',
-  SIGINT: 'quit',
+  SIGINT: 'stop',
   SIGQUIT: 'quit',
   SIGHUP: 'reload',
   SIGUSR1: 'reopenLog',

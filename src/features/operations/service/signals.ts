@@ -7,10 +7,10 @@ import { constants } from 'node:os'
 import { isatty } from 'node:tty'
 import type { Server } from '../../../parent/server/server.js'
 import type { ServerService } from '../../../parent/server/server-view.js'
-import { isInForeground } from '../../../system/processes/foreground.js'
+import { isStoppingGracefully } from '../../../parent/server/states.js'
 import {
   actionForSignal,
-  duplicateSigtermWindowMs,
+  duplicateSignalWindowMs,
   handledSignals,
   type Signal,
   type SignalAction,
@@ -77,29 +77,22 @@ export function handleSignals(
   server.once('startFailed', () => {
     isRetryingStart = true
   })
-  let firstTerm: number | undefined
+  let firstStopSignalAt: number | undefined
   let ctrlCHintTimer: NodeJS.Timeout | undefined
   const isOnTerminal = isatty(0) || isatty(2)
   const isInContainer = server.options.container === 'on'
   const terminal = new TerminalWatcher(() => onSignal('SIGHUP'))
   const onSignal = (received: Signal) => {
-    // Ctrl-C stops gracefully too. A second Ctrl-C stops without waiting for requests.
-    const { state } = server
-    const isCtrlC = received === 'SIGINT' && isInForeground()
-    const meansTerm = isCtrlC
-      ? state !== 'stopDelay'
-      : (received === 'SIGINT' && isInContainer) ||
-        (received === 'SIGUSR2' && supervision.stopsOnSigusr2)
-    const signal = meansTerm ? 'SIGTERM' : received
+    const signal = received === 'SIGUSR2' && supervision.stopsOnSigusr2 ? 'SIGTERM' : received
     const isUpgrading = server.reloads.changeQueue.isPending('upgrade')
     const hasWaitingSupervisor = signal === 'SIGUSR2' && supervision.hasWaitingSupervisor()
     const now = performance.now()
-    const msSinceSigterm = firstTerm === undefined ? undefined : now - firstTerm
-    if (signal === 'SIGTERM') firstTerm ??= now
+    const msSinceStopSignal = firstStopSignalAt === undefined ? undefined : now - firstStopSignalAt
+    if (signal === 'SIGTERM' || signal === 'SIGINT') firstStopSignalAt ??= now
     const msSinceTerminalClosed = signal === 'SIGHUP' ? terminal.recordSighup() : undefined
-    const times = { msSinceSigterm, msSinceTerminalClosed }
+    const times = { msSinceStopSignal, msSinceTerminalClosed }
     const action = actionForSignal(signal, {
-      state,
+      state: server.state,
       isUpgrading,
       hasWaitingSupervisor,
       isRetryingStart,
@@ -107,13 +100,13 @@ export function handleSignals(
       isInContainer,
       ...times,
     })
+    if (signal === 'SIGINT') {
+      if (action === 'stop') server.onInterrupt()
+      // Any earlier, a second Ctrl-C would count as a duplicate of the first.
+      ctrlCHintTimer ??= setTimeout(suggestSecondCtrlC, duplicateSignalWindowMs, server).unref()
+    }
     if (action === 'nothing') return
     if (action === 'later') return bufferSignal(signal)
-    if (isCtrlC && action === 'stop') {
-      server.onInterrupt()
-      // Any earlier, a second Ctrl-C would count as a duplicate of the first.
-      ctrlCHintTimer ??= setTimeout(suggestSecondCtrlC, duplicateSigtermWindowMs, server).unref()
-    }
     actions[action]()
   }
   for (const signal of handledSignals) process.on(signal, onSignal)
@@ -133,7 +126,7 @@ export function handleSignals(
 }
 
 function suggestSecondCtrlC({ state, reporter }: Server): void {
-  if (state !== 'draining') return
+  if (!isStoppingGracefully(state)) return
   const text = 'still draining: press Ctrl-C again to stop at once'
   reporter.logger.info({ event: 'server.interrupt_waiting' }, text)
   const isShown = !reporter.log.isSeparateFromStderr && reporter.logger.isLevelEnabled('info')

@@ -183,14 +183,17 @@ test('stopDelay: old and new kids keep serving, and a second stop does not short
   t.equal(server.state, 'stopped')
 })
 
-test('stopDelay: Ctrl-C cuts it short, and reaches the kids', async (t) => {
-  const fake = createFakeServer(t, { stopDelay: 60_000 })
+test('stopDelay: holds after SIGINT, of which a kid that starts meanwhile learns too', async (t) => {
+  const fake = createFakeServer(t, { stopDelay: 1_000 })
   await fake.start()
-  void fake.server.stop()
   fake.server.onInterrupt()
-  t.equal(await outcomeOf(fake.server.stop()), 'resolved')
-  t.strictSame(fake.kid(1).received, ['closing', 'interrupt', 'hurry', 'leave'])
-  t.equal(fake.clock.timerCount, 0)
+  void fake.server.stop()
+  fake.server.resize(1)
+  await fake.advance(999)
+  for (const { received } of fake.kids) t.strictSame(received, ['interrupt', 'closing'])
+  t.strictSame([fake.kids.length, fake.server.state], [2, 'stopDelay'])
+  await fake.advance(1)
+  t.equal(fake.server.state, 'stopped')
 })
 
 test('lifecycle: the first fatal error stops the server without stopDelay, and rejects `closed`', async (t) => {

@@ -52,7 +52,6 @@ test('readProcessStat: takes each figure from its field in proc(5)', async (t) =
     state: 'S',
     parent: 4,
     group: 5,
-    foreground: 8,
     cpu: (14 + 15) * 10,
     startedAt: 22,
     rss: pagesToBytes(24),

@@ -176,6 +176,7 @@ export default {
   stopTimeout: '5s',
   waitReady: 'on',
   retryStart: 'on',
+  stopSignal: 'SIGINT',
   killChildren: 'on',
   logFile: './out.log',
   env: { NODE_ENV: 'test', PORT: '3000' },
@@ -205,7 +206,7 @@ test('migrate: translates each pm2 field to an option or a note', async (t) => {
     [{ instances: '4' }, 'kids: 4,'],
     [
       {},
-      "name: 's',\n  app: './s.js',\n  single: true,\n  retryStart: 'on',\n  killChildren: 'on',\n",
+      "name: 's',\n  app: './s.js',\n  single: true,\n  retryStart: 'on',\n  stopSignal: 'SIGINT',\n  killChildren: 'on',\n",
     ],
     [{ instances: 'MAX' }, 'kids: availableParallelism(),'],
     [{ max_memory_restart: 'much' }, '// TODO max_memory_restart: omitted, because maxRss must be'],
@@ -257,7 +258,7 @@ test('migrate: translates each pm2 field to an option or a note', async (t) => {
     [{ interpreter: 'node@18' }, /TODO interpreter: .* run it with node@18/],
     [{ interpreter: process.execPath }, /^(?!.*interpreter)/s],
 
-    [{ autorestart: false }, "single: true,\n  autoRestart: 'off',\n  killChildren"],
+    [{ autorestart: false }, "single: true,\n  autoRestart: 'off',\n  stopSignal"],
     [{ max_restarts: 0 }, "autoRestart: 'off',"],
     [{ restart_delay: 3_000 }, "retryStart: 'on',\n  retryDelay: '3s',\n  restartDelay: '3s',"],
     [{ restart_delay: 3_000, name: 'job' }, /^(?!.*only after a crash).*autoRestart: 'always'/s],

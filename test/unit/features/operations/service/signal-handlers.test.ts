@@ -10,10 +10,9 @@ import {
 } from '../../../../../src/features/operations/service/signals.js'
 import { TerminalWatcher } from '../../../../../src/features/operations/service/terminal.js'
 import type { ServerService } from '../../../../../src/parent/server/server-view.js'
-import { isInForeground } from '../../../../../src/system/processes/foreground.js'
 import { FakeClock } from '../../../../support/harness/fake-clock.js'
 import { replaceProperties } from '../../../../support/harness/replace.js'
-import { fakeFiles, throwsErrno } from '../../../system/fakes.js'
+import { throwsErrno } from '../../../system/fakes.js'
 import { nextTurn } from '../../../system/observe.js'
 import { divertSignals } from './fake-process.js'
 import { ServiceServer } from './service-server.js'
@@ -35,13 +34,8 @@ function fakeTerminal(t: Test, terminalFd = 0) {
   return terminal
 }
 
-function setForeground(t: Test, isForeground: boolean): void {
-  fakeFiles(t, { '/proc/self/stat': `7 (node) R 1 7 7 34816 ${isForeground ? 7 : 8} 0` })
-}
-
 function setUp(t: Test) {
   const [clock, signals, server] = [new FakeClock(t), divertSignals(t), new ServiceServer()]
-  setForeground(t, false)
   const service = {
     stop: server.stop,
     reload: () => server.record('reload'),
@@ -74,7 +68,7 @@ test('handleSignals: each signal has its action, until the handlers are removed'
     ['TTOU', 'resize -1'],
     ['WINCH', 'park'],
     ['TERM', 'stop'],
-    ['INT', 'quit'],
+    ['INT', 'interrupt', 'stop'],
     ['QUIT', 'quit'],
   ] as const) {
     t.strictSame(send(signal), calls, signal)
@@ -106,14 +100,23 @@ test('handleSignals: a second SIGTERM forces a quick stop if it comes at least 1
   t.strictSame(send('TERM'), ['quit'])
 })
 
-test('handleSignals: Ctrl-C stops gracefully, but quits during stopDelay', async (t) => {
-  const { server, install, send } = setUp(t)
-  setForeground(t, true)
-  install()
-  t.strictSame(send('INT'), ['interrupt', 'stop'])
-  server.state = 'stopDelay'
-  t.strictSame(send('INT'), ['quit'])
-})
+for (const state of ['stopDelay', 'draining'] as const) {
+  test(`handleSignals: SIGINT stops gracefully, and another after 1 s of ${state} quits`, async (t) => {
+    const { clock, server, install, send } = setUp(t)
+    const logger = {
+      info: (_: object, text: string) => server.record(text),
+      isLevelEnabled: () => true,
+    }
+    Object.assign(server, { reporter: { logger, log: {} } })
+    install()
+    t.strictSame(send('INT'), ['interrupt', 'stop'])
+    server.state = state
+    clock.advance(999)
+    t.strictSame(send('INT'), [])
+    clock.advance(1)
+    t.strictSame(send('INT'), ['still draining: press Ctrl-C again to stop at once', 'quit'])
+  })
+}
 
 test('handleSignals: signals from before the server was up are replayed in order', async (t) => {
   const { signals, server, install, send } = setUp(t)
@@ -197,10 +200,4 @@ test('TerminalWatcher: after nohup or setsid, SIGHUP never counts as a terminal 
     terminal.error = 'ENXIO'
     t.strictSame([clock.timerCount, watcher.recordSighup()], [0, undefined])
   }
-})
-
-test('isInForeground: is false without /proc and without a terminal', async (t) => {
-  fakeFiles(t, { '/proc/self/stat': '' })
-  replaceProperties(t, fs, { openSync: throwsErrno('ENXIO') })
-  t.equal(isInForeground(), false)
 })

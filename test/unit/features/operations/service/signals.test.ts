@@ -14,13 +14,15 @@ const baseContext = {
   isUpgrading: false,
   hasWaitingSupervisor: false,
   isOnTerminal: false,
-  msSinceSigterm: undefined,
+  msSinceStopSignal: undefined,
   msSinceTerminalClosed: undefined,
 }
 const allStates = ['starting', 'running', 'parked', 'draining', 'quitting'] as const
 const signalTriples = handledSignals.flatMap((a) =>
   handledSignals.flatMap((b) => handledSignals.map((c) => [a, b, c])),
 )
+
+const isGracefulSignal = (signal: Signal) => signal === 'SIGTERM' || signal === 'SIGINT'
 
 /** How far each state is into a stop. A server never goes back to a lower rank. */
 const stopRankByState: Partial<Record<ServerState, number>> = {
@@ -59,8 +61,8 @@ function simulate(first: SignalContext, sequence: readonly Signal[], pause: numb
   let termAt: number | undefined
   const actions = sequence.map((signal, i) => {
     const now = i * pause
-    context = { ...context, msSinceSigterm: termAt === undefined ? undefined : now - termAt }
-    if (signal === 'SIGTERM') termAt ??= now
+    context = { ...context, msSinceStopSignal: termAt === undefined ? undefined : now - termAt }
+    if (isGracefulSignal(signal)) termAt ??= now
     const action = actionForSignal(signal, context)
     const isUpgrading = context.isUpgrading || action === 'upgrade'
     context = { ...context, isUpgrading, state: stateAfterAction(action, context.state) }
@@ -77,11 +79,11 @@ function documentedState(
 ): ServerState {
   let state = first.state
   for (const [i, signal] of sequence.entries()) {
-    const isAgain = pause >= 1_000 && sequence.slice(0, i).includes('SIGTERM')
+    const isAgain = pause >= 1_000 && sequence.slice(0, i).some(isGracefulSignal)
     const isServing = state === 'running' || state === 'parked'
-    if (signal === 'SIGINT' || signal === 'SIGQUIT') state = 'quitting'
-    else if (signal === 'SIGTERM' && stopRankByState[state] === 0) state = 'draining'
-    else if (signal === 'SIGTERM' && isAgain) state = 'quitting'
+    if (signal === 'SIGQUIT') state = 'quitting'
+    else if (isGracefulSignal(signal) && stopRankByState[state] === 0) state = 'draining'
+    else if (isGracefulSignal(signal) && isAgain) state = 'quitting'
     else if (signal === 'SIGHUP' && isServing) state = 'running'
     else if (signal === 'SIGWINCH' && state === 'running' && !first.isOnTerminal) state = 'parked'
   }
@@ -193,11 +195,12 @@ t.test(
 )
 
 t.test(
-  'actionForSignal: a second SIGTERM does not shorten stopDelay, but SIGINT does',
+  'actionForSignal: a second SIGTERM does not shorten stopDelay, but a second SIGINT does',
   async (t) => {
-    const context = { ...baseContext, state: 'stopDelay', msSinceSigterm: 5_000 } as const
+    const context = { ...baseContext, state: 'stopDelay', msSinceStopSignal: 5_000 } as const
     t.equal(actionForSignal('SIGTERM', context), 'nothing')
     t.equal(actionForSignal('SIGINT', context), 'quit')
+    t.equal(actionForSignal('SIGINT', { ...context, msSinceStopSignal: undefined }), 'nothing')
   },
 )
 
