@@ -247,7 +247,7 @@ async function runThroughSupervisor(
   const failsReadiness = context.mustBeReady && state !== 'ended'
   if (command === 'start' && state === 'up') writeResult(context, name, 'already running')
   else if (command === 'start' || (startsIt && pid === undefined)) {
-    if (env !== undefined) await postToSupervisor(list, '/environment', name, env)
+    if (env !== undefined) await postToSupervisor(list, '/environment?stopped=no', name, env)
     await waitAndReportStart(list, '/start', name, context)
   } else if (command === 'status' && selectionKind !== 'server' && !failsReadiness) {
     const entry = { name, pid: pid ?? null, phase, kids: [], restarts }

@@ -82,12 +82,11 @@ function createListRoutes(list: ServerList, log: Log): Routes {
     },
     // For a server without a control socket. Only its log has the result.
     '/reload': (name) => list.get(name).signal('SIGHUP'),
+    // With `stopped=no`, the variables are for the `/start` or `/apply` that follows.
     '/environment': (name, { body, query }) =>
-      list.updateEnvironment(
-        parseVariables(body),
-        name || undefined,
-        query.get('stopped') === 'no',
-      ),
+      query.get('stopped') === 'no'
+        ? list.proposeEnvironment(parseVariables(body), name)
+        : list.updateEnvironment(parseVariables(body), name),
   }
   const toRoute = (handler: ListHandler) => async (request: AdminRequest) => {
     const { path, query, client } = request

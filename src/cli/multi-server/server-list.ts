@@ -35,6 +35,8 @@ export class ServerList {
   #configuredNames: readonly string[]
   /** Variables from `restart --update-env`, for servers that are added later. */
   #updatedVariables: Variables = {}
+  /** Variables for the next `start` of a server, or under '' for the next `applyConfiguration`. */
+  readonly #proposals = new Map<string, Variables>()
 
   /** Starts no server. `onChange` is called after any server has changed state. */
   constructor(source: ListSource, log: EventLogger, onChange: () => void) {
@@ -78,11 +80,12 @@ export class ServerList {
    * @throws UsageError
    */
   async start(name: string): Promise<void> {
+    const variables = this.#takeProposal(name)
     const names = await this.#readNames()
     if (!names.includes(name)) throw this.#unknownServerError(name)
     this.#configuredNames = [...new Set([...this.#configuredNames, name])]
     const server = this.#servers.get(name) ?? this.#addServer(name)
-    server.start()
+    server.start(variables)
   }
 
   /**
@@ -91,6 +94,7 @@ export class ServerList {
    * @throws UsageError
    */
   async applyConfiguration(): Promise<ListChanges> {
+    const variables = this.#takeProposal('')
     const names = await this.#readNames()
     const outsiders = await this.#findOutsiders(names)
     const { removed, added } = this.#applyServerNames(names)
@@ -101,7 +105,7 @@ export class ServerList {
         !outsiders.includes(server.name) &&
         (added.includes(server) || server.state !== 'ended'),
     )
-    for (const server of started) server.start()
+    for (const server of started) server.start(variables)
     return { started: started.map(({ name }) => name), removed: removed.map(({ name }) => name) }
   }
 
@@ -126,23 +130,25 @@ export class ServerList {
     for (const server of this.servers) void server.stop(signal, { isLogged: false })
   }
 
+  /** Sets variables for the start that follows. A server keeps them only if it comes up. */
+  proposeEnvironment(variables: Variables, name: string): void {
+    this.#proposals.set(name, updatableVariables(variables))
+  }
+
   /**
-   * Sets variables for the next starts of one server. Without a name, it applies to the servers
+   * Sets variables for all later starts of one server. With the name '', it applies to the servers
    * that are not running or will be added; the others first have to reload with them.
-   * `skipsStopped` leaves out those that a reload will not start, because it may still fail.
    */
-  updateEnvironment(variables: Variables, name: string | undefined, skipsStopped = false): void {
+  updateEnvironment(variables: Variables, name: string): void {
     const accepted = updatableVariables(variables)
-    if (name === undefined) this.#updatedVariables = { ...this.#updatedVariables, ...accepted }
-    const isSkipped = (server: ServerProcess) =>
-      server.isRunning ||
-      (skipsStopped && server.state === 'ended' && this.#configuredNames.includes(server.name))
+    if (name === '') this.#updatedVariables = { ...this.#updatedVariables, ...accepted }
     const servers =
-      name === undefined
-        ? [...this.#servers.values()].filter((server) => !isSkipped(server))
-        : [this.get(name)]
-    for (const server of servers)
+      name === '' ? [...this.#servers.values()].filter((each) => !each.isRunning) : [this.get(name)]
+    for (const server of servers) {
       server.updatedVariables = { ...server.updatedVariables, ...accepted }
+      const onTrial = Object.entries(server.trialVariables).filter(([each]) => !(each in accepted))
+      server.trialVariables = Object.fromEntries(onTrial)
+    }
     const shared = Object.entries(accepted).filter(([variable, value]) =>
       this.servers.every(({ updatedVariables }) => updatedVariables[variable] === value),
     )
@@ -154,6 +160,12 @@ export class ServerList {
     const warnings = enterReplacedDirectory()
     for (const warning of warnings) this.#log.warn({ event: 'release.directory_replaced' }, warning)
     return warnings
+  }
+
+  #takeProposal(name: string): Variables | undefined {
+    const variables = this.#proposals.get(name)
+    this.#proposals.delete(name)
+    return variables
   }
 
   async #readNames(): Promise<readonly string[]> {
@@ -199,7 +211,10 @@ export class ServerList {
 
   #addServer(name: string): ServerProcess {
     const args = this.#source.argsForServer(name)
-    const server = new ServerProcess(name, args, this.#log, this.#onChange)
+    const server = new ServerProcess(name, args, this.#log, {
+      onChange: this.#onChange,
+      onVariablesAccepted: (variables) => this.updateEnvironment(variables, name),
+    })
     server.updatedVariables = this.#updatedVariables
     this.#servers.set(name, server)
     return server

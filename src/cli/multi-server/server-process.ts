@@ -28,6 +28,13 @@ function publicExitCode(code: number): number {
   return code === unavailableFileExitCode ? exitCodes.usage : code
 }
 
+interface ServerCallbacks {
+  /** Called after each state change. */
+  onChange(): void
+  /** The server has come up with these `trialVariables`, or has finished its job. */
+  onVariablesAccepted(variables: Variables): void
+}
+
 export class ServerProcess {
   readonly name: string
   state: ServerState = 'ended'
@@ -37,11 +44,13 @@ export class ServerProcess {
   lastExitCode: number = exitCodes.stopped
   /** Variables from `restart --update-env`, for its next starts. */
   updatedVariables: Variables = {}
+  /** The same for one start and its retries, until the server is up. */
+  trialVariables: Variables = {}
   /** The result of the latest start: undefined if it succeeded, or else why it did not. */
   startFailure: Promise<string | undefined> = Promise.resolve(undefined)
   readonly #args: readonly string[]
   readonly #log: EventLogger
-  readonly #onChange: () => void
+  readonly #callbacks: ServerCallbacks
   readonly #restartBudget = newRestartBudget()
   #child: ChildProcess | undefined
   #exited: Promise<void> = Promise.resolve()
@@ -52,12 +61,12 @@ export class ServerProcess {
   /** False if the whole list is stopping. */
   #shouldLogStop = true
 
-  /** `start` runs preforkd with `args`. `onChange` is called after each state change. */
-  constructor(name: string, args: readonly string[], log: EventLogger, onChange: () => void) {
+  /** `start` runs preforkd with `args`. */
+  constructor(name: string, args: readonly string[], log: EventLogger, callbacks: ServerCallbacks) {
     this.name = name
     this.#args = args
     this.#log = log
-    this.#onChange = onChange
+    this.#callbacks = callbacks
   }
 
   get isRunning(): boolean {
@@ -72,8 +81,10 @@ export class ServerProcess {
     return Math.max(0, this.#startCount - 1)
   }
 
-  /** Does nothing if the server is running. */
-  start(): void {
+  /** Starts the server unless it is running. `variables` are added to its `trialVariables`. */
+  start(variables: Variables = {}): void {
+    const isRetry = this.isRunning || this.state === 'resting'
+    this.trialVariables = { ...(isRetry && this.trialVariables), ...variables }
     if (this.isRunning) return
     clearTimeout(this.#restartTimer)
     this.#isStopping = false
@@ -85,6 +96,7 @@ export class ServerProcess {
       env: {
         ...originalEnvironment(),
         ...this.updatedVariables,
+        ...this.trialVariables,
         [supervisedVariable]: this.name,
         [logicalCwdVariable]: symlinkedWorkingDirectory(),
       },
@@ -99,8 +111,12 @@ export class ServerProcess {
       settleStart = resolve
     })
     child.on('message', (result: StartResult) => {
-      if (this.#child !== child || this.state === 'up') return
       const isRetrying = result === 'retrying'
+      // A job's last message may arrive after its exit, but not count for a later start.
+      const hasSucceeded = !isRetrying && (this.#child ?? child) === child
+      if (hasSucceeded && Object.keys(this.trialVariables).length > 0)
+        this.#callbacks.onVariablesAccepted(this.trialVariables)
+      if (this.#child !== child || this.state === 'up' || result === 'finished') return
       this.hasStartResult = true
       if (!isRetrying) resetBudget(this.#restartBudget)
       this.#setState(isRetrying ? 'starting' : 'up')
@@ -152,7 +168,7 @@ export class ServerProcess {
 
   #setState(state: ServerState): void {
     this.state = state
-    this.#onChange()
+    this.#callbacks.onChange()
   }
 
   /** This line is how the log shows that a server will not be restarted. */

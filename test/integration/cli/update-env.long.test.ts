@@ -1,14 +1,16 @@
 /** `restart` keeps the environment, and `restart --update-env` merges the caller's into it. */
 
+import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { test } from 'tap'
 import { Client } from '../../support/clients/tcp.js'
+import { waitUntil } from '../../support/harness/processes.js'
 import { UserSession } from './user-session.js'
 
 /** Answers with some of its variables, and does not start with FLAG=bad. */
 const handler = `
-  const { FLAG, KEPT, PREFORKD_X, LISTEN_X } = process.env
+  const { FLAG, KEPT, PREFORKD_X, LISTEN_PIDFDID } = process.env
   if (FLAG === 'bad') throw new Error('bad flag')
-  export default (socket) => socket.end([FLAG, KEPT, PREFORKD_X, LISTEN_X].join())`
+  export default (socket) => socket.end([FLAG, KEPT, PREFORKD_X, LISTEN_PIDFDID].join())`
 const server = { handler: './handler.mjs', listen: '127.0.0.1:0', kids: 1 }
 
 test('restart --update-env: the merged variables survive a failed update and an upgrade', async (t) => {
@@ -23,7 +25,7 @@ test('restart --update-env: the merged variables survive a failed update and an 
   t.match(restart.stdout, /^reloaded .*, and kept the old environment: add --update-env/)
   t.equal(await run.exchange(), 'file,kept,,')
 
-  const env = { FLAG: 'new', PREFORKD_X: 'x', LISTEN_X: 'x', LARGE: 'x'.repeat(100_000) }
+  const env = { FLAG: 'new', PREFORKD_X: 'x', LISTEN_PIDFDID: 'x', LARGE: 'x'.repeat(100_000) }
   let isUpdating = true
   const update = user.run('restart --update-env --force', 0, env).finally(() => {
     isUpdating = false
@@ -82,6 +84,62 @@ test('restart --update-env: a server of a list keeps its variables when it is st
   const ask = async (name: string) =>
     (await new Client(entries[name]?.listeners?.[0]?.address).outcome).text
   t.strictSame([await ask('a'), await ask('b')], ['new,,,', 'old,,,'])
+  await list.stop(t)
+})
+
+test('restart --update-env: a stopped or new server of a list keeps only variables that work', async (t) => {
+  const hangs = `if (process.env.FLAG === 'hangs') {
+      (await import('node:fs')).writeFileSync('hanging', '')
+      await new Promise(() => setInterval(() => {}, 1_000))
+    }`
+  const servers = ['a', 'b'].map((name) => ({ ...server, name, reloadCheck: 'off' }))
+  const user = new UserSession(t, {
+    'handler.mjs': `${hangs}${handler}`,
+    'preforkd.config.json': servers,
+  })
+  const list = user.start('', { FLAG: 'old' })
+  await list.logged(/^up: a, b$/)
+  const askAfterRestart = async (name: string) => {
+    await user.start(`stop ${name}`).ended
+    await user.run(`start ${name}`)
+    const address = (await user.list())[name]?.listeners?.[0]?.address
+    return (await new Client(address).outcome).text
+  }
+  await user.run('stop a')
+  await user.run('restart a --update-env', 1, { FLAG: 'bad' })
+  t.equal(await askAfterRestart('a'), 'old,,,', 'after a start that has failed')
+
+  await user.run('stop a')
+  const hanging = user.start('restart a --update-env', { FLAG: 'hangs' })
+  await waitUntil(() => existsSync(user.path('hanging')), 'the start to hang')
+  t.equal(await askAfterRestart('a'), 'old,,,', 'after a start that was stopped')
+  await hanging.ended
+
+  user.write('preforkd.config.json', [...servers, { ...server, name: 'c' }])
+  await user.run('restart --update-env', 1, { FLAG: 'bad' })
+  t.equal(await askAfterRestart('c'), 'old,,,', 'a new server')
+
+  await user.run('stop a')
+  await user.run('restart a --update-env', 0, { FLAG: 'new' })
+  t.equal(await askAfterRestart('a'), 'new,,,')
+  await list.stop(t)
+})
+
+test('restart --update-env: a job of a list keeps the variables with which it has finished', async (t) => {
+  const job = { name: 'job', app: './job.cjs', listen: 'off', autoRestart: 'off' }
+  const user = new UserSession(t, {
+    'handler.mjs': handler,
+    'job.cjs': "require('node:fs').writeFileSync('flag', process.env.FLAG); process.exit()",
+    'preforkd.config.json': [{ ...server, name: 'a' }, job],
+  })
+  const list = user.start('', { FLAG: 'old' })
+  await list.logged(/^job was stopped/)
+  await user.run('restart job --update-env', 0, { FLAG: 'new' })
+  await list.logged(/^job was stopped/, 2)
+  rmSync(user.path('flag'))
+  await user.run('start job')
+  await list.logged(/^job was stopped/, 3)
+  t.equal(readFileSync(user.path('flag'), 'utf8'), 'new')
   await list.stop(t)
 })
 

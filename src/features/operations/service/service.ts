@@ -193,7 +193,7 @@ export class Service {
 
   /**
    * Like `reload`, but first merges `variables` into the environment. If the reload fails, the old
-   * values return. `PREFORKD_*`, `LISTEN_*` and the service manager's variables are ignored.
+   * values return. `PREFORKD_*` and the service manager's variables are ignored.
    */
   reloadWithEnvironment(
     variables: Readonly<Record<string, string>>,
@@ -288,6 +288,11 @@ export class Service {
   /** What `--daemon` prints once the server is ready, besides its address. @internal */
   get startNotice(): InstanceCountNotice | undefined {
     return this.#server.startNotice
+  }
+
+  /** @internal */
+  get isStopRequested(): boolean {
+    return this.#server.isStopRequested
   }
 
   /** See `Preforker.resize`. */
