@@ -121,7 +121,9 @@ export function rerunCommandAsDaemon(
   callerEnv: NodeJS.ProcessEnv,
 ): Promise<number> {
   const env = { ...callerEnv }
-  for (const name of Object.keys(pickServerVariables(callerEnv))) delete env[name]
+  // A record of 0.11.0 lacks TZ, even if the server had it.
+  for (const name of Object.keys(pickServerVariables(callerEnv)))
+    if (name !== 'TZ') delete env[name]
   const { XDG_STATE_HOME: _, ...shownVariables } = variables
   const assignments = Object.entries(shownVariables).map(([name, value]) => `${name}=${value}`)
   const line = [...assignments, 'preforkd --daemon', ...args].join(' ')

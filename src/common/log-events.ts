@@ -138,6 +138,7 @@ export const logEvents = [
 
   'config.env_overridden',
   'config.env_stale',
+  'config.env_withheld',
   'config.command_changed',
   'config.preload_changed',
   'config.option_ignored',

@@ -7,8 +7,7 @@
 import { fstatSync, writeSync } from 'node:fs'
 import type { InstanceCountNotice } from '../../parent/server/multiple-instances.js'
 
-/** Marks a daemon. The new parent of an upgrade and the servers of a list inherit it. */
-export const daemonVariable = 'PREFORKD_DAEMON'
+export { daemonVariable } from '../../system/processes/process-info.js'
 
 export type DaemonReport =
   /** A server is up. `summary` says where it listens and logs. */

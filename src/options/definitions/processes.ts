@@ -36,6 +36,10 @@ const nodeFlagsKind: OptionKind<string | readonly string[], readonly string[]> =
 const umaskKind: OptionKind<string | number, number> = {
   placeholder: 'MODE',
   parse(input, label) {
+    // The usual masks, without the zero that JSON and modules forbid. Decimal 77 is 0o115, which
+    // lets everybody write to new files.
+    if (input === 22 || input === 27 || input === 77)
+      return throwInvalidValue(label, `written in octal, as '0${input}'`, input)
     const isText = typeof input === 'string' && /^0?[0-7]{1,3}$/.test(input)
     const mode = isText ? Number.parseInt(input, 8) : input
     if (typeof mode === 'number' && Number.isInteger(mode) && mode >= 0 && mode <= 0o777) {

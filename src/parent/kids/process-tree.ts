@@ -4,6 +4,7 @@
  */
 
 import { listThreadChildren, listThreads } from '../../system/processes/proc.js'
+import { daemonVariable, readInitialVariable } from '../../system/processes/process-info.js'
 import { readProcessStat } from '../../system/processes/stat.js'
 
 /** Limits a scan, so that a kid with very many processes or threads does not block the parent. */
@@ -28,7 +29,7 @@ export class ProcessTree {
     // The iteration includes the entries that it adds.
     for (const [pid, startedAt] of this.#startTimes) {
       const stat = readProcessStat(pid)
-      if (stat?.startedAt !== startedAt || stat.state === 'Z') {
+      if (stat?.startedAt !== startedAt || stat.state === 'Z' || this.#isDaemon(pid, stat.group)) {
         this.#startTimes.delete(pid)
         continue
       }
@@ -52,6 +53,12 @@ export class ProcessTree {
     )
     this.#hasProcessGroup &&= trySignal(-this.#rootPid, signal)
     return others.filter((pid) => trySignal(pid, signal)).length > 0 || this.#hasProcessGroup
+  }
+
+  /** A server that the root has started with `--daemon`, as a deploy hook does, must outlive it. */
+  #isDaemon(pid: number, group: number): boolean {
+    if (pid === this.#rootPid || group !== pid) return false
+    return readInitialVariable(pid, daemonVariable) !== undefined
   }
 
   #addProcess(pid: number): void {

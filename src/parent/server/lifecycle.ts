@@ -31,6 +31,7 @@ import { closeListener, type Listener } from '../../system/sockets/listeners.js'
 import { SocketPlaceholders } from '../../system/sockets/socket-placeholders.js'
 import { Deferred } from '../kids/deferred.js'
 import { LeftoverPipes, maxLeftoverPipes } from '../kids/leftover-pipes.js'
+import { withheldVariablesWarning } from '../kids/spawn/environment.js'
 import { pinRelease, type Release, readEnvironment } from '../kids/spawn/release.js'
 import { checkServerCommand } from '../kids/spawn/server-command.js'
 import type { Handover, KeyedListener, ServerFeatures } from '../loop/features.js'
@@ -367,6 +368,10 @@ export class ServerLifecycle {
 
   async #startParent(on: ParentEvents, handover: Handover | undefined): Promise<void> {
     checkServerCommand(this.options, this.listeners)
+    // Before the first kid starts, because it may fail for want of one of these.
+    const withheld = withheldVariablesWarning(this.options)
+    if (withheld !== undefined)
+      this.reporter.logger.warn({ event: 'config.env_withheld' }, withheld)
     const release = this.createRelease(this.options)
     const releases = new Releases(release, (event, message) =>
       this.reporter.logger.info({ event }, message),

@@ -16,6 +16,8 @@ export const userVariables = {
   PATH: process.env.PATH ?? '/usr/bin:/bin',
   LANG: 'C',
   DATABASE: 'a=b',
+  LISTEN_HOST: '127.0.0.1',
+  WATCHDOG_INTERVAL: '5',
 }
 
 interface StartOptions {

@@ -1,8 +1,9 @@
 /** Finds the warnings in a server's log that the test machine does not explain. */
 
-/** Tests may run as root, on macOS, and next to programs that starve them of CPU for seconds. */
+/** Tests may run as root, under sudo, on macOS, and next to programs that starve them of CPU. */
 const machineWarnings = [
   /^kids run as root, like their parent/,
+  /^kids run as another user, and do not get /,
   /^preforkd has not been tested on /,
   /^overload (begins|is over|goes on: (every slot|of \d+ busy slot))/,
   /^the parent was paused for \d/,

@@ -17,7 +17,7 @@ export interface CommandVariables {
  * manager, its IPC channel and its working directory.
  */
 const excludedVariablePattern =
-  /^(PREFORKD_|LISTEN_|WATCHDOG_|NODE_CHANNEL_|(NOTIFY_SOCKET|SYSTEMD_EXEC_PID|NODE_UNIQUE_ID|PWD)$)/
+  /^(PREFORKD_|LISTEN_(FD|PID)|NODE_CHANNEL_|(WATCHDOG_(USEC|PID)|NOTIFY_SOCKET|SYSTEMD_EXEC_PID|NODE_UNIQUE_ID|PWD)$)/
 
 /** One record is enough, because a process has one environment. */
 let updates: { readonly requested: Variables; readonly applied: Variables } = {

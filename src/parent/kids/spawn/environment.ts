@@ -1,10 +1,11 @@
 /** Builds a kid's environment: a filtered copy of the parent's, plus the protocol variables. */
 
 import { symlinkedWorkingDirectory } from '../../../common/directory.js'
+import type { Options } from '../../../options/registry.js'
 import { usesBuiltinKid } from '../../../options/serve-target.js'
 import { encodeKidSettings, kidSettingsEnvName } from '../../../protocol/kid-settings.js'
 import { environmentNames as names } from '../../../protocol/limits.js'
-import type { UserIdentity } from '../../../system/processes/identity.js'
+import { identityOf, type UserIdentity } from '../../../system/processes/identity.js'
 import type { KidResource, ParentToKidFd } from './kid-resource.js'
 import { buildKidSettings } from './kid-settings.js'
 import type { KidSpec } from './kid-spec.js'
@@ -31,6 +32,7 @@ function parentEnvironment(release: Release): NodeJS.ProcessEnv {
     else delete env[name]
   }
   if (release.cwd !== undefined && env.PWD === symlinkedWorkingDirectory()) env.PWD = release.cwd
+  if (release.chdir !== undefined) env.PWD = release.chdir
   return env
 }
 
@@ -98,12 +100,12 @@ export function kidVariables(
 // biome-ignore format: one row a line
 const withheldVariables: readonly { readonly name: RegExp; readonly withheldFrom: 'all' | 'others' }[] = [
   // The parent's own sockets from systemd, upstart or Server::Starter. A kid has other fd numbers.
-  { name: /^LISTEN_/, withheldFrom: 'all' },
+  { name: /^LISTEN_(FD|PID)/, withheldFrom: 'all' },
   { name: /^UPSTART_FDS$/, withheldFrom: 'all' },
   { name: /^SERVER_STARTER_PORT$/, withheldFrom: 'all' },
   // A kid must not notify the service manager on behalf of the server.
   { name: /^NOTIFY_SOCKET$/, withheldFrom: 'all' },
-  { name: /^WATCHDOG_/, withheldFrom: 'all' },
+  { name: /^WATCHDOG_(USEC|PID)$/, withheldFrom: 'all' },
   // If Node.js forked the parent, these refer to an IPC channel that kids do not have.
   { name: /^NODE_CHANNEL_/, withheldFrom: 'all' },
   { name: /^NODE_UNIQUE_ID$/, withheldFrom: 'all' },
@@ -115,9 +117,19 @@ const withheldVariables: readonly { readonly name: RegExp; readonly withheldFrom
   // Root's session: agents, buses and directories that kids must not use, and the name of the sudo
   // user.
   { name: /^(SSH|SUDO|XDG|DBUS)_/, withheldFrom: 'others' },
-  // Root's values. `inheritedEnvironment` replaces them with those of the kid's user.
-  { name: /^(HOME|USER|LOGNAME|SHELL)$/, withheldFrom: 'others' },
 ]
+
+/** Names what an app would get under `node`, but not with `user`. Values may be secret. */
+export function withheldVariablesWarning(options: Options): string | undefined {
+  if (identityOf(options)?.differsFromParent !== true) return undefined
+  const isWithheld = (name: string) =>
+    withheldVariables.some((row) => row.withheldFrom === 'others' && row.name.test(name))
+  const withheld = Object.keys(process.env).filter(
+    (name) => isWithheld(name) && !(name in options.env),
+  )
+  if (withheld.length === 0) return undefined
+  return `kids run as another user, and do not get ${withheld.sort().join(', ')}: if they need one, set it in env`
+}
 
 /**
  * The part of the parent's environment that kids inherit. They get less if they run as another

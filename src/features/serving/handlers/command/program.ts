@@ -189,7 +189,7 @@ function signalGroup(pid: number | undefined, signal: NodeJS.Signals): void {
  * Variables that a program must not inherit: stale connection details, and those that the parent
  * sets for the kid.
  */
-const withheldVariablePattern = /^(PREFORKD_|LISTEN_|PROTO$|(TCP6?|UNIX)(LOCAL|REMOTE))/
+const withheldVariablePattern = /^(PREFORKD_|LISTEN_(FD|PID)|PROTO$|(TCP6?|UNIX)(LOCAL|REMOTE))/
 
 /** The kid's own environment without those variables, shared by all its programs. */
 export function commonEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
