@@ -48,7 +48,7 @@ export type { CanaryStatus, ComparedRelease } from './parent/server/canary-statu
 export type { DetachedStatus } from './parent/server/connection-reports.js'
 export type { Preforker } from './parent/server/preforker.js'
 export type { ReloadMode } from './parent/server/reload-mode.js'
-export type { RollbackResult } from './parent/server/reloads.js'
+export type { ReloadResult, RollbackResult } from './parent/server/reloads.js'
 export type {
   DisplayedKidState,
   KidStatus,

@@ -7,8 +7,8 @@ import { existsSync, realpathSync, type Stats, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 
 /**
- * A supervisor passes its own logical path in this variable. A server could not find that path if
- * a deploy repoints it during the start.
+ * A supervisor or an old parent passes its own logical path in this variable. A server could not
+ * find that path if a deploy repoints it during the start.
  */
 export const logicalCwdVariable = 'PREFORKD_LOGICAL_CWD'
 

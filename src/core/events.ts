@@ -198,6 +198,8 @@ export type Event =
 /** How a reload tests its release: with a canary of this duration, or the default check if 0. */
 export interface CanaryCheck {
   readonly durationMs: number
+  /** Refuse a release that has not passed, where the old release can still be kept. */
+  readonly isStrict?: boolean | undefined
 }
 
 /** A listener that a kid has tampered with, and the result of the repair. */
@@ -402,6 +404,13 @@ type Notification =
       countsConnections?: boolean
       failingPath: string
       kid: KidNumber | undefined
+      onRejection: RolloutStrategy['onRejection']
+    }
+  /** A strict reload has refused its release. Only `drainCanary` has already been done. */
+  | {
+      type: 'reloadRefused'
+      generation: number
+      check: CheckResult
       onRejection: RolloutStrategy['onRejection']
     }
   | { type: 'canaryAborted'; generation: number; reason: string }

@@ -32,6 +32,7 @@ const commandsByFlag: Readonly<Record<string, readonly CommandName[]>> = {
   '--all': ['status'],
   '--ready': ['status'],
   '--force': ['reload', 'restart'],
+  '--strict': ['reload', 'restart'],
   '--canary': ['reload', 'restart'],
   '--update-env': ['reload', 'restart', 'upgrade'],
 }
@@ -100,6 +101,7 @@ function createAdminCommands(run: Parameters<Subcommand['create']>[0]): Command[
       .option('--ready', 'Make status fail unless /readyz would answer 200, for a health check.')
       .option('--seconds <N>', 'Duration of profile (default: 5), record (60) and leaks (10).')
       .option('--force', 'Reload without checking the new release on real traffic.')
+      .option('--strict', 'Fail unless the new release passes the check on real traffic.')
       .option(
         '--canary <TIME>',
         'Run the new release on one kid for this long, then reload the rest if it is healthy.',

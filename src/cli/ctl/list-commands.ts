@@ -238,11 +238,12 @@ async function runThroughSupervisor(
   context: ListCommandContext,
 ): Promise<void> {
   const list = foundList as FoundSupervisor
-  const { json, env, canary, write } = context
+  const { json, env, canary, strict, write } = context
   const { state = 'ended', pid, restarts } = member ?? {}
   const phase = phaseByState[state]
   const isReload = command === 'reload' || command === 'restart'
-  const startsIt = command === 'restart' || (command === 'reload' && state !== 'ended')
+  // A start has no check, so it cannot stand in for a strict reload.
+  const startsIt = !strict && (command === 'restart' || (command === 'reload' && state !== 'ended'))
   // A server that was stopped or has finished does not make its list unready.
   const failsReadiness = context.mustBeReady && state !== 'ended'
   if (command === 'start' && state === 'up') writeResult(context, name, 'already running')
@@ -257,8 +258,8 @@ async function runThroughSupervisor(
     (selectionKind === 'list' || (state !== 'up' && state !== 'ended'))
   ) {
     await stopListMember(list, { name }, context)
-  } else if (isReload && selectionKind === 'list' && env === undefined && canary === undefined) {
-    // A signal can carry neither variables nor a canary's duration.
+  } else if (isReload && selectionKind === 'list' && !env && !canary && !strict) {
+    // A signal can carry neither variables nor a mode.
     await postToSupervisor(list, '/reload', name)
     writeResult(context, name, 'sent SIGHUP, and only the log has the result')
   } else if (pid === undefined) {

@@ -20,8 +20,9 @@ export interface AdminInvocation {
   readonly json?: boolean
   /** The duration of `ctl profile`, `ctl record` and `ctl leaks`. */
   readonly seconds?: string
-  /** `force` and `canary` select how `ctl reload` verifies the new release. */
+  /** `force`, `strict` and `canary` select how `ctl reload` verifies the new release. */
   readonly force?: boolean
+  readonly strict?: boolean
   readonly canary?: string
   /** Whether `ctl restart` passes on the caller's environment. */
   readonly updateEnv?: boolean

@@ -47,6 +47,8 @@ export interface Canary {
   needsMoreTraffic: boolean
   /** Whether the old kids were told to close idle connections, because no request came. */
   hasClosedIdleConnections: boolean
+  /** Whether a release that has not passed is refused. */
+  isStrict: boolean
   /** An operator has promoted the canary. */
   isPromoted: boolean
   /** Another reload or an upgrade is waiting for the canary to finish. */
@@ -95,6 +97,7 @@ export function newCanary(durationMs: number, now: number, earlierOpenCount = 0)
     trafficShareBaseline: { candidate: 0, old: 0 },
     needsMoreTraffic: true,
     hasClosedIdleConnections: false,
+    isStrict: false,
     isPromoted: false,
     isBlockingNextChange: false,
   }

@@ -34,6 +34,7 @@ import {
 import { replacesInPlace, rolloutStrategyOf } from './strategies.js'
 import { isServing, rebalanceKeepAliveClients, updateTrafficShare } from './traffic-share.js'
 import {
+  assessRelease,
   countEndedRequests,
   defaultCheckDurationMs,
   judgeRelease,
@@ -72,10 +73,20 @@ export function onReload(
   const durationMs = rolloutStrategyOf(settings).runsCanaryBesideOldKids ? requestedMs : 0
   const skipReason =
     check === undefined ? 'notRequested' : reasonToSkipCheck(step, settings, durationMs)
-  const openCount = countBaselineConnections(state, settings)
-  beginRollout(step, settings, skipReason ?? newCanary(durationMs, now, openCount), drainsFirst)
-  if (skipReason === undefined)
+  // Kids that are replaced in place have exited before the check, so nothing could be kept.
+  const isStrict = check?.isStrict === true && !replacesInPlace(settings) && !drainsFirst
+  if (skipReason === undefined) {
+    const canary = newCanary(durationMs, now, countBaselineConnections(state, settings))
+    beginRollout(step, settings, { ...canary, isStrict }, drainsFirst)
     effects.push({ type: 'canaryBegan', generation: state.generations.last })
+  } else if (isStrict) {
+    effects.push({
+      type: 'reloadRefused',
+      generation: state.generations.last + 1,
+      check: { skipReason },
+      onRejection: 'drainCanary',
+    })
+  } else beginRollout(step, settings, skipReason, drainsFirst)
 }
 
 /** The open connections of those old kids that may get no new ones to compare with. */
@@ -267,7 +278,7 @@ export function evaluateCanary(step: Step, backlogLengths: readonly number[]): v
     canary.isPromoted ||
     (verdict === 'deploy' && areCanaryKidsResponsive(step, canary, kids))
   ) {
-    acceptCanary(step, rollout, canary)
+    concludeCanary(step, rollout, canary)
   } else if (verdict === 'wait') {
     canary.pingedAt = undefined
     const attemptUpAt = canary.currentAttempt?.upAt ?? 0
@@ -347,10 +358,17 @@ function areCanaryKidsResponsive(step: Step, canary: Canary, kids: readonly Kid[
   return silentKids.length === 0 && !kids.some(isCrashing)
 }
 
-function acceptCanary(step: Step, rollout: Rollout, canary: Canary): void {
+/** Ends a check that has not failed. */
+function concludeCanary(step: Step, rollout: Rollout, canary: Canary): void {
   const { generation } = rollout
   const { durationMs, isPromoted } = canary
   const evidence = collectEvidence(canary)
+  if (canary.isStrict && !isPromoted && assessRelease(evidence) !== 'passed') {
+    const { onRejection } = rolloutStrategyOf(rollout.settings)
+    drainCanaryKids(step, rollout, 'its release has not passed')
+    step.effects.push({ type: 'reloadRefused', generation, check: evidence, onRejection })
+    return
+  }
   rollout.checkResult = evidence
   endCanaryCheck(rollout)
   step.effects.push({ type: 'canaryAccepted', generation, durationMs, isPromoted, evidence })

@@ -45,7 +45,7 @@ export function createControlRoutes(
   const reloadTarget = () => server.service ?? server
   const reloadWarnings = () => listWarnings(inputs.reloadWarnings(), server.service?.warnings())
   const handlers: Readonly<Record<string, ControlHandler>> = {
-    // ?force=yes or ?canary=10m. Responds when the new kids have taken over.
+    // ?force=yes, ?strict=yes or ?canary=10m. Responds when the new kids have taken over.
     '/reload': async ({ query }) => {
       const mode = parseReloadMode(query)
       await respondConflictOnFailure(
@@ -98,9 +98,9 @@ export function createControlRoutes(
       requireState(server, 'park')
       server.park()
     },
-    '/resume': () => {
+    '/resume': async () => {
       requireState(server, 'resume')
-      return respondConflictOnFailure(() => server.reload())
+      await respondConflictOnFailure(() => server.reload())
     },
     '/resize': ({ query }) => {
       const count = query.get('by') ?? ''
@@ -182,8 +182,12 @@ function listWarnings(...lists: (readonly string[] | undefined)[]): string[] | u
 }
 
 function parseReloadMode(query: URLSearchParams): ReloadMode {
-  const isForced = parseQueryChoice(query, 'force', ['yes', 'no'], 'no') === 'yes'
-  const mode = { force: isForced, canary: query.get('canary') ?? undefined }
+  const isSet = (name: string) => parseQueryChoice(query, name, ['yes', 'no'], 'no') === 'yes'
+  const mode = {
+    force: isSet('force'),
+    strict: isSet('strict'),
+    canary: query.get('canary') ?? undefined,
+  }
   try {
     validateReloadMode(mode)
   } catch (error) {

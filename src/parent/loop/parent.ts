@@ -82,8 +82,8 @@ export class Parent extends AcceptLoop implements ParentView {
 
   /**
    * Replaces all kids, which makes `release` current if it succeeds. The result is one of the
-   * effects `reloaded`, `reloadFailed`, `reloadStuck`, `canaryFailed` and `canaryAborted`. Do not
-   * call this again before then.
+   * effects `reloaded`, `reloadFailed`, `reloadStuck`, `reloadRefused`, `canaryFailed` and
+   * `canaryAborted`. Do not call this again before then.
    */
   reload(release: Release, check?: CanaryCheck, drainsFirst = false): void {
     const settings = buildCoreSettings(release.options, this.listeners, readTimeScale())

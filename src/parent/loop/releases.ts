@@ -53,7 +53,7 @@ interface GenerationRelease {
    * The last release that had been fully and successfully deployed when this generation began. One
    * from another directory wins, because only that can be restored.
    */
-  readonly previous: Release | undefined
+  previous: Release | undefined
   /** Whether it replaced a generation from the same directory. */
   readonly isInPlace: boolean
   /** The directory of the last reload that failed to replace this generation. */
@@ -123,6 +123,9 @@ export class Releases {
     const reason = reasonToFollowSymlink(release) ?? emptyPoolUnpinReason(state, entry, number)
     if (reason !== undefined && release.pinnedPaths.hasMovedSymlink()) {
       entry.release = pinRelease(release.options, release)
+      // This is a deploy too, so a rollback must not skip the release that ran until now.
+      if (entry.release.directory !== release.directory && !this.#failedReleases.has(release))
+        entry.previous = release
       this.#recordDeploy(entry.release, release, release.options.schedule !== undefined)
       this.#log(
         'release.link_followed',

@@ -16,6 +16,11 @@ export interface ReloadMode {
   readonly force?: boolean | undefined
   /** Keeps the new release on one kid for this long, such as `'10m'`. */
   readonly canary?: Duration | 'off' | undefined
+  /**
+   * Fails unless the release has passed its check, and keeps the old kids. If those exit first, as
+   * for an app that runs as one copy, the release is deployed, and only the result fails.
+   */
+  readonly strict?: boolean | undefined
 }
 
 /**
@@ -24,16 +29,22 @@ export interface ReloadMode {
  * @throws UsageError
  */
 export function validateReloadMode(mode: ReloadMode): void {
-  const { force = false, canary = 'off', ...others } = mode
+  const { force = false, strict = false, canary = 'off', ...others } = mode
   const [unknown] = Object.keys(others)
-  throwUsageErrorIf(unknown !== undefined, `a reload accepts only force and canary, not ${unknown}`)
   throwUsageErrorIf(
-    typeof force !== 'boolean',
-    `force must be true or false, not ${describeValue(force)}`,
+    unknown !== undefined,
+    `a reload accepts only force, strict and canary, not ${unknown}`,
   )
+  for (const [name, value] of Object.entries({ force, strict })) {
+    throwUsageErrorIf(
+      typeof value !== 'boolean',
+      `${name} must be true or false, not ${describeValue(value)}`,
+    )
+  }
+  const hasCanary = durationOrOffKind.parse(canary, 'canary') !== undefined
   throwUsageErrorIf(
-    durationOrOffKind.parse(canary, 'canary') !== undefined && force,
-    'force and canary cannot be combined: force deploys without any check',
+    force && (hasCanary || strict),
+    `force and ${strict ? 'strict' : 'canary'} cannot be combined: force deploys without any check`,
   )
 }
 
@@ -43,8 +54,11 @@ export function validateReloadMode(mode: ReloadMode): void {
  */
 export function mergeReloadModes(queued: ReloadMode, later: ReloadMode): ReloadMode | undefined {
   if (requestedCanaryMs(queued) === undefined) return later
-  if (!later.force && later.canary === undefined) return queued
-  return requestedCanaryMs(later) === requestedCanaryMs(queued) ? queued : undefined
+  const isCompatible =
+    (!later.force && later.canary === undefined) ||
+    requestedCanaryMs(later) === requestedCanaryMs(queued)
+  if (!isCompatible) return undefined
+  return later.strict ? { ...queued, strict: true } : queued
 }
 
 function requestedCanaryMs({ canary = 'off' }: ReloadMode): number | undefined {
@@ -54,7 +68,7 @@ function requestedCanaryMs({ canary = 'off' }: ReloadMode): number | undefined {
 /** The check that a reload asks for, or why it asks for none. */
 export type ReloadCheckPlan = CanaryCheck | { readonly skipReason: string }
 
-/** @throws UsageError if a canary is not possible */
+/** @throws UsageError if a canary or a strict check is not possible */
 export function resolveCanaryCheck(
   options: Options,
   mode: ReloadMode,
@@ -73,6 +87,11 @@ export function resolveCanaryCheck(
     )
   }
   const durationMs = mode.canary === undefined ? options.canary : requestedCanary
+  if (mode.strict) {
+    const reason = 'strict is not possible: with listen "off", there is no traffic to check'
+    throwUsageErrorIf(!hasClients(options), reason)
+    return { durationMs: durationMs ?? 0, isStrict: true }
+  }
   if (durationMs !== undefined) return { durationMs }
   if (options.schedule !== undefined) {
     const command = `preforkd start ${options.name || 'NAME'}`

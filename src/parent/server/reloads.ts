@@ -30,6 +30,7 @@ import {
   describeCanaryFailure,
   describeCheck,
   describeWayToDeploy,
+  summarizeCheck,
 } from './canary-lines.js'
 import type { ChangeQueue } from './change-queue.js'
 import type { ServerLifecycle } from './lifecycle.js'
@@ -57,8 +58,19 @@ export interface RollbackResult {
   readonly message: string
 }
 
+/** The result of a reload. */
+export interface ReloadResult {
+  /** The generation that is serving now. */
+  readonly generation: number
+  /** Whether the release has passed its check on real traffic. Without traffic, this is false. */
+  readonly passed: boolean
+  /** One sentence with the verdict, and with the counts or the reason why there are none. */
+  readonly summary: string
+}
+
 /** What a successful reload has deployed, and what it knows about that. */
 export interface ReloadReport {
+  readonly generation: number
   /** The directory of the release, with symlinks resolved. */
   readonly release: string
   readonly check: CheckReport
@@ -72,6 +84,11 @@ interface QueuedReload {
   readonly mode: ReloadMode
 }
 
+/** Reloads that are coalesced share one `outcome`, which is filled when they have succeeded. */
+interface CoalescedReload extends QueuedReload {
+  readonly outcome: { report?: ReloadReport | undefined }
+}
+
 export class ReloadController {
   /** Undefined until a reload has succeeded. */
   lastReport: ReloadReport | undefined
@@ -80,7 +97,7 @@ export class ReloadController {
   readonly changeQueue: ChangeQueue
   readonly #lifecycle: ServerLifecycle
   readonly #canUpgrade: () => boolean
-  #queuedReload: QueuedReload | undefined
+  #queuedReload: CoalescedReload | undefined
   /** The result of the current or last reload. */
   #reloadResult = new Deferred()
   /** The abort signal of that reload. */
@@ -102,7 +119,7 @@ export class ReloadController {
    * Implements `Preforker.reload` for complete options. Throws UsageError synchronously for an
    * option that a reload cannot change.
    */
-  requestReload(requested: Options, mode: ReloadMode = {}): Promise<void> {
+  requestReload(requested: Options, mode: ReloadMode = {}): Promise<ReloadResult> {
     validateReloadMode(mode)
     const options = keepRestartOptions(this.#lifecycle.options, requested)
     const parent = this.#validateReloadOptions(options, requested)
@@ -112,7 +129,10 @@ export class ReloadController {
   }
 
   /** Implements `Preforker.reload` for some options, or none. */
-  requestReloadWithChanges(newChanges: OptionChanges, mode: ReloadMode = {}): Promise<void> {
+  requestReloadWithChanges(
+    newChanges: OptionChanges,
+    mode: ReloadMode = {},
+  ): Promise<ReloadResult> {
     validateReloadMode(mode)
     const parent = this.#requireRunningParent()
     return this.#enqueueReload({ changes: newChanges, mode }, (signal, merged) => {
@@ -133,23 +153,33 @@ export class ReloadController {
   requestReloadFrom(
     mode: ReloadMode,
     perform: (signal: AbortSignal, mergedMode: ReloadMode) => Promise<void>,
-  ): Promise<void> {
+  ): Promise<ReloadResult> {
     validateReloadMode(mode)
     return this.#enqueueReload({ changes: new Map(), mode }, (signal, merged) =>
       perform(signal, merged.mode),
     )
   }
 
-  #enqueueReload(
+  async #enqueueReload(
     reload: QueuedReload,
     perform: (signal: AbortSignal, merged: QueuedReload) => Promise<unknown>,
-  ): Promise<void> {
+  ): Promise<ReloadResult> {
+    const outcome = this.#queuedReload?.outcome ?? {}
     const merged = this.#mergeWithQueuedReload(reload)
-    this.#queuedReload = merged
-    return this.changeQueue.enqueue('reload', async (signal) => {
+    this.#queuedReload = { ...merged, outcome }
+    await this.changeQueue.enqueue('reload', async (signal) => {
       this.#queuedReload = undefined
       await perform(signal, merged)
+      outcome.report = this.lastReport
     })
+    const { generation, release, check } = outcome.report as ReloadReport
+    const passed = check.verdict === 'passed'
+    const summary = `${release} ${summarizeCheck(check)}`
+    if (reload.mode.strict && !passed)
+      throw new KidError(
+        `the strict reload failed, but generation ${generation} is serving: ${summary}`,
+      )
+    return { generation, passed, summary }
   }
 
   /** The queued reload's caller gets the result of `later`, so include that reload or reject it. */
@@ -285,6 +315,7 @@ export class ReloadController {
   onReloaded({ generation, check }: ReportedEffectOf<'reloaded'>): void {
     const { releases } = this.#lifecycle.parent as Parent
     this.lastReport = {
+      generation,
       release: releases.releaseOf(generation).directory,
       check: describeCheck(check, this.#checkSkipReason),
     }
@@ -304,13 +335,17 @@ export class ReloadController {
     const { startupExits, parent } = this.#lifecycle
     const result = this.#reloadResult
     this.#lifecycle.notifyReloadEnded(false)
+    // A shortage of fds or memory says nothing about the code, and must not freeze the pool.
+    const isCodeAtFault = !startupExits.wasNotSpawned
+    // Like `node --watch`, wait for the fix instead of starting a broken app every second.
+    if (isCodeAtFault && parent !== undefined && mustWaitForChange(parent))
+      parent.dispatch({ type: 'park' })
     const createError = startupExits.captureReloadFailure(
       kid,
-      describeServingRelease(parent),
+      describeServingRelease(parent, isCodeAtFault),
       this.#reloadOptions ?? this.#lifecycle.options,
     )
-    // A shortage of fds or memory says nothing about the code, and must not freeze the pool.
-    if (!startupExits.wasNotSpawned) parent?.rejectRelease(parent.state.generations.last, 'start')
+    if (isCodeAtFault) parent?.rejectRelease(parent.state.generations.last, 'start')
     await parent?.actions.outputFlushed
     this.#failReload(result, createError())
   }
@@ -350,6 +385,25 @@ export class ReloadController {
         : await this.#rollBackSwitchover(parent, failure.onRejection, signal)
     const verdict = `${directory} failed the check, because ${evidence}`
     const advice = describeWayToDeploy(failure, options)
+    this.#failReload(result, new KidError(`reload failed: ${verdict}; ${servingText}; ${advice}`))
+  }
+
+  /** Handles a release that a strict reload has refused, although it has not failed. */
+  async onReloadRefused(refusal: ReportedEffectOf<'reloadRefused'>): Promise<void> {
+    const { generation, check, onRejection } = refusal
+    const parent = this.#lifecycle.parent as Parent
+    const result = this.#reloadResult
+    const { directory } = parent.releases.releaseOf(generation)
+    const keepsOldKids = onRejection === 'drainCanary'
+    this.#lifecycle.notifyReloadEnded(!keepsOldKids)
+    // After a deploy in place, the next kid would load the refused code.
+    if (keepsOldKids) parent.rejectReleaseDirectory(directory)
+    else parent.rejectRelease(generation)
+    const servingText = keepsOldKids
+      ? describeServingRelease(parent)
+      : await this.#rollBackSwitchover(parent, onRejection, this.#reloadAbortSignal)
+    const verdict = `${directory} ${summarizeCheck(describeCheck(check))}`
+    const advice = 'a strict reload deploys only a release that has passed on real traffic'
     this.#failReload(result, new KidError(`reload failed: ${verdict}; ${servingText}; ${advice}`))
   }
 
@@ -489,14 +543,26 @@ function describeRollback(release: Release, verb = 'rolled back to'): RollbackRe
   return { release: directory, message: `${verb} ${directory}${warning}` }
 }
 
-/** Describes what is serving after a failed reload. */
-function describeServingRelease(parent: Parent | undefined): string {
+function mustWaitForChange({ options, state }: Parent): boolean {
+  const isDown = ![...state.kids.values()].some(({ stage }) => stage === 'up')
+  return isDown && options.isSingle && options.watch !== undefined
+}
+
+/** Describes what is serving after a failed reload. `isBroken`: its code does not start. */
+function describeServingRelease(parent: Parent | undefined, isBroken = false): string {
   if (parent === undefined) return 'the server has stopped'
   const { kids, generations, settings, pool } = parent.state
   if (!pool.hasEverBeenUp) return 'no kid has been up yet'
+  if (parent.state.phase === 'parked')
+    return 'no kid is serving, and clients wait for the next reload'
   // An on-demand pool may be empty, and starts a kid for the next client.
   const isEmpty = ![...kids.values()].some(({ stage }) => stage === 'up')
-  if (isEmpty && mustKeepFirstIndex(settings) && !isBetweenRecycledKids(parent.state)) {
+  // The successor of a recycled kid loads the broken code too, if that has overwritten the old.
+  const directoryOf = (generation: number) => parent.releases.releaseOf(generation).directory
+  const isOverwritten =
+    isBroken && directoryOf(generations.last) === directoryOf(generations.current)
+  const awaitsSuccessor = isBetweenRecycledKids(parent.state) && !isOverwritten
+  if (isEmpty && mustKeepFirstIndex(settings) && !awaitsSuccessor) {
     if (!settings.hasClients) return 'no kid is serving: the parent keeps retrying'
     const limit =
       settings.takesOrders && !settings.hasExplicitShedAfter

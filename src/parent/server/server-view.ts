@@ -51,12 +51,12 @@ export interface UpgradeEnvironment {
 
 /** The operations that a service (`preforkd/service`) provides for its server. */
 export interface ServerService {
-  reload(mode?: ReloadMode): Promise<void>
+  reload(mode?: ReloadMode): Promise<unknown>
   /** Merges variables into the environment, and reloads. */
   reloadWithEnvironment(
     variables: Readonly<Record<string, string>>,
     mode?: ReloadMode,
-  ): Promise<void>
+  ): Promise<unknown>
   rollback(): Promise<RollbackResult>
   stop(options: { graceful: boolean }): Promise<void>
   upgrade(): Promise<void>

@@ -28,7 +28,8 @@ test('one copy: no acknowledged write is lost in reloads, an upgrade and a --che
   const clients = [1, 2, 3].map(async (client) => {
     for (let i = 0; i < 10_000 && !isDone; i++) {
       const path = `/${client}-${i}`
-      answers.set(path, (await sendRequest(port, { method: 'POST', path })).status)
+      const { status, failed } = await sendRequest(port, { method: 'POST', path })
+      answers.set(path, failed ?? status)
     }
   })
   for (const command of ['reload', '--check server.js', 'ctl upgrade', 'reload']) {
@@ -124,10 +125,9 @@ test('one copy: --watch waits for the next change after a failed start', async (
     account.write('server.js', `console.log('started'); mistake${times}()`)
     await run.logged(/^parked: /, times)
   }
-  const starts = run.lines(/^started$/).length
   // A retry would come after 1 s.
   await letTimePass(1_500)
-  t.equal(run.lines(/^started$/).length, starts)
+  t.equal(run.lines(/^started$/).length, 2)
   const waiting = fetchBody(run.address(), '/')
   account.write('server.js', appSource)
   t.equal(await waiting, 'ok')

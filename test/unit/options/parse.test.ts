@@ -41,6 +41,8 @@ const computedDefaults: Partial<Options> = {
   statusHosts: [],
   env: {},
   hooks: {},
+  isSingle: false,
+  isSingleByDefault: false,
   given: ['handler'],
 }
 const optionsWithoutDefault: readonly OptionName[] = [

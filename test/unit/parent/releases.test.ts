@@ -210,3 +210,14 @@ test('Releases: forgets old generations without kids, but none during a reload',
   t.throws(() => site.releases.releaseOf(1), /no release for generation 1/)
   t.ok(site.releases.releaseOf(2) && site.releases.releaseOf(3))
 })
+
+test('rollback: goes one release back, if an empty pool has followed the symlink before the reload', async (t) => {
+  const site = createSite(t, onDemand)
+  for (const [name, previous] of ['ba', 'cb']) {
+    site.pointTo(name as string)
+    t.equal(site.directoryForKid(), name)
+    t.equal(site.rollbackTarget(), previous, 'before the reload')
+    site.deploy(name as string)
+    t.equal(site.rollbackTarget(), previous, 'after it')
+  }
+})

@@ -6,7 +6,11 @@
 import type { ChildProcess } from 'node:child_process'
 import { Socket } from 'node:net'
 import pTimeout from 'p-timeout'
-import { deployedWorkingDirectory } from '../../../common/directory.js'
+import {
+  deployedWorkingDirectory,
+  logicalCwdVariable,
+  symlinkedWorkingDirectory,
+} from '../../../common/directory.js'
 import { parseNodeFlags } from '../../../options/node-flags.js'
 import { CpuStarvation } from '../../../parent/kids/cpu-starvation.js'
 import { escapeInvisibleCharacters } from '../../../parent/kids/kid-output.js'
@@ -75,7 +79,7 @@ export class NewParent {
       const flags = fileTrust?.users.length ? flagsWithoutEnvFiles() : process.execArgv
       this.#process = startProcess(nodePath, [...flags, scriptPath, ...process.argv.slice(2)], {
         cwd: deployedWorkingDirectory(),
-        env: { ...env, ...variables },
+        env: { ...env, ...variables, [logicalCwdVariable]: symlinkedWorkingDirectory() },
         stdio: ['inherit', 'inherit', 'inherit', ...fds, sockets[1], ...lockFds],
       })
     } catch (error) {

@@ -12,7 +12,11 @@ import type { Options, PreforkerConfig } from '../../../options/registry.js'
 import type { InstanceCountNotice } from '../../../parent/server/multiple-instances.js'
 import type { Preforker } from '../../../parent/server/preforker.js'
 import type { ReloadMode } from '../../../parent/server/reload-mode.js'
-import { CanaryAbortedError, type RollbackResult } from '../../../parent/server/reloads.js'
+import {
+  CanaryAbortedError,
+  type ReloadResult,
+  type RollbackResult,
+} from '../../../parent/server/reloads.js'
 import type { Server } from '../../../parent/server/server.js'
 import type { StartIdentity, UpgradeEnvironment } from '../../../parent/server/server-view.js'
 import { isStopping } from '../../../parent/server/states.js'
@@ -182,13 +186,13 @@ export class Service {
    * are invalid, or if the new kids do not come up or fail on real traffic. Then the old kids keep
    * serving, and the reason is logged.
    */
-  reload(mode: ReloadMode = {}): Promise<void> {
+  reload(mode: ReloadMode = {}): Promise<ReloadResult> {
     const { reloads } = this.#server
     // At once, and even if the reload fails: most logrotate configurations send SIGHUP.
     this.#server.reopenLog()
-    return this.#withReloadingStatus(async () => {
-      await reloads.requestReloadFrom(mode, (signal, merged) => this.#reload(signal, merged))
-    })
+    return this.#withReloadingStatus(async () =>
+      reloads.requestReloadFrom(mode, (signal, merged) => this.#reload(signal, merged)),
+    )
   }
 
   /**
@@ -198,7 +202,7 @@ export class Service {
   reloadWithEnvironment(
     variables: Readonly<Record<string, string>>,
     mode: ReloadMode = {},
-  ): Promise<void> {
+  ): Promise<ReloadResult> {
     const pendingVariables = { ...variables }
     this.#pendingVariables.add(pendingVariables)
     return this.reload(mode).finally(() => {

@@ -2,7 +2,6 @@
 
 import { dirname, join } from 'node:path'
 import { workingDirectory } from '../../../common/directory.js'
-import { hasBeenUp } from '../../../core/kids/ending.js'
 import { filesCreatedByParent, type Options } from '../../../options/registry.js'
 import { usesBuiltinKid } from '../../../options/serve-target.js'
 import { escapeInvisibleCharacters } from '../../../parent/kids/kid-output.js'
@@ -27,7 +26,6 @@ export function watchFiles(server: ServerView): ParentFeature {
   /** The files that each generation's kids have loaded or failed to find. */
   const loadedByGeneration = new Map<number, Set<string>>()
   let watcher: FileWatcher | undefined
-  let runningReloads = 0
   /** The files that kids have loaded before there was a watcher, as during the first start. */
   const uncheckedFiles = new Map<string, LoadedFile>()
 
@@ -41,12 +39,7 @@ export function watchFiles(server: ServerView): ParentFeature {
       { event: 'watch.limit_reached' },
       `--watch has too many directories, and leaves out ${escapeInvisibleCharacters(directory)} and later ones: name a smaller directory`,
     )
-  /** Like `node --watch`, wait for the fix instead of starting a broken app again every second. */
-  const parkIfDown = () => {
-    const kids = [...(server.parent?.state.kids.values() ?? [])]
-    if (runningReloads === 0 && server.options.isSingle && !kids.some(hasBeenUp)) server.park()
-  }
-  const onChange = async (path: string) => {
+  const onChange = (path: string) => {
     // The path comes from a kid, so it may contain anything.
     server.log.info(
       { event: 'watch.file_changed' },
@@ -54,11 +47,7 @@ export function watchFiles(server: ServerView): ParentFeature {
     )
     // Force the reload, because a developer wants to see the change at once, errors included. A
     // failure is logged.
-    runningReloads++
-    await server.service
-      ?.reload({ force: true })
-      .finally(() => runningReloads--)
-      .catch(parkIfDown)
+    void server.service?.reload({ force: true }).catch(() => {})
   }
 
   /** Updates the watched files for the current options. Only a service reloads by itself. */

@@ -256,9 +256,9 @@ test('reload: a failure blames readyTimeout if that was the cause', async (t) =>
 })
 
 test('reload: an app that a queued reload displaces is not blamed on readyTimeout', async (t) => {
-  const site = await startSite(t, { handler: undefined, app: '/a.js' })
+  const site = await startSite(t, { handler: undefined, app: '/a.js', single: 'off' })
   site.newKid = hangs
-  const messageOf = (reload: Promise<void>) => reload.catch((error: Error) => error.message)
+  const messageOf = (reload: Promise<unknown>) => reload.catch((error: Error) => error.message)
   const displaced = messageOf(site.server.reload())
   await site.advance(20_000)
   t.equal(await outcomeOf(displaced), 'pending')
@@ -403,7 +403,7 @@ test("canary: repeated crashes fail the reload, with the last kid's exit and err
 
 for (const [reloadStep, release, result] of [
   ['all', 'a', 'rolled back to a; current was not changed'],
-  [0, 'b', 'generation 2 keeps serving: with reloadStep 0 there is no automatic rollback'],
+  [0, 'b', 'generation 2 keeps serving: there is no automatic rollback when the old kids exit first'],
 ] as const) {
   test(`reload check: with reloadStep ${reloadStep}, a failing release leaves ${release} serving`, async (t) => {
     const site = await startSite(t, { reloadStep })
@@ -444,3 +444,107 @@ for (const [options, expected] of [
     t.match(await outcomeOf(reloaded), expected)
   })
 }
+
+/** Reports traffic in which the newest generation gives `count` good responses, until a verdict. */
+async function answerRequests(site: FakeServer, count: number): Promise<void> {
+  await settle()
+  site.parent.dispatch({
+    type: 'responses',
+    generation: site.parent.state.generations.last,
+    candidate: responseCounts(count),
+    old: responseCounts(99),
+    baselineFailureRate: 0,
+    failingPath: '',
+    busiestOldKid: 1,
+  })
+  await site.advance(35_000)
+}
+
+/** Starts a site that has just had a request, and points its symlink to the release b. */
+async function startBusySite(t: Test, options: PreforkerOptions = {}) {
+  const site = await startSite(t, options)
+  Object.assign(site.parent.state.traffic, { lastAt: site.clock.now, responses: 99 })
+  site.pointTo('b')
+  return site
+}
+
+test('reload: resolves with the generation and the verdict, for each coalesced caller', async (t) => {
+  const site = await startBusySite(t)
+  const checked = site.server.reload()
+  await answerRequests(site, 99)
+  t.strictSame(await checked, {
+    generation: 2,
+    passed: true,
+    summary: `${site.root}/b passed the check: 0 of 99 requests failed (old release: 0 of 99)`,
+  })
+  const results = Promise.all([1, 2, 3].map(() => site.server.reload()))
+  await site.advance(2_000)
+  t.match(
+    await results,
+    [3, 4, 4].map((generation) => ({ generation, passed: false })),
+  )
+})
+
+test('strict reload: deploys a release that has passed, even with reloadCheck off', async (t) => {
+  const site = await startBusySite(t, { reloadCheck: 'off' })
+  const reloaded = site.server.reload({}, { strict: true })
+  await answerRequests(site, 99)
+  t.has(await reloaded, { generation: 2, passed: true })
+})
+
+test('strict reload: without traffic, starts no kid, and no later kid loads code that is overwritten', async (t) => {
+  const site = await startSite(t)
+  t.match(
+    await outcomeOf(site.server.reload({ stopTimeout: 1_234 }, { strict: true })),
+    /^reload failed: .*a was not checked: .* no request .*; generation 1 keeps serving; a strict/,
+  )
+  t.strictSame([site.kids.length, site.server.status().release?.frozen], [1, true])
+  t.strictSame([site.server.state, site.server.options.stopTimeout], ['running', 30_000])
+  t.strictSame(site.calls, ['reloaded false', 'event reloadFailed'])
+  await reloadAll(site, {})
+  t.equal(site.server.status().release?.frozen, false, 'a plain reload deploys it')
+})
+
+for (const [options, serving, expected] of [
+  [{}, 'a', /^reload failed: b was not checked: only 2 good .*; generation 1 keeps serving; /],
+  [{ reloadStep: 'all' }, 'a', /^reload failed: b was not checked: .*; rolled back to a/],
+  [{ reloadStep: 0 }, 'b', /^the strict reload failed, but generation 2 is serving: b was not /],
+] as const) {
+  test(`strict reload: with too few requests and ${JSON.stringify(options)}, ${serving} serves`, async (t) => {
+    const site = await startBusySite(t, options)
+    const outcome = site.server.reload({}, { strict: true }).catch((error) => error.message)
+    await answerRequests(site, 2)
+    t.match(site.shorten(await outcome), expected)
+    t.equal(site.shorten(site.server.status().release?.current), serving)
+  })
+}
+
+test('strict reload: fails if a forced reload that it is coalesced with deploys unchecked', async (t) => {
+  const site = await startSite(t)
+  const modes = [{}, { strict: true }, { force: true }]
+  const outcomes = modes.map((mode) => site.server.reload({}, mode).catch((error) => error.message))
+  await site.advance(2_000)
+  t.match(await Promise.all(outcomes), [
+    { generation: 2 },
+    /^the strict reload failed/,
+    { generation: 3 },
+  ])
+})
+
+test('strict reload: is refused with force, and without clients', async (t) => {
+  const { server } = await startSite(t, { handler: undefined, app: '/a.js', listen: 'off' })
+  await t.rejects(server.reload({}, { strict: true, force: true }), /force and strict cannot be/)
+  await t.rejects(server.reload({}, { strict: true }), /^strict is not possible: with listen "off"/)
+})
+
+test('reload: a failure says that nobody serves if the last kid was recycled into overwritten code', async (t) => {
+  const site = await startSite(t, { maxConnections: 1 })
+  site.newKid = hangs
+  const reloaded = site.server.reload()
+  await settle()
+  site.kid(1).send('leaving')
+  site.kid(1).exit({ code: 0 })
+  await settle()
+  crashes(site.kid(2))
+  t.match(await outcomeOf(reloaded), /; no kid is serving/)
+})

@@ -129,9 +129,14 @@ export class OverloadLog implements ParentFeature {
       state.settings.timeScale,
     )
     if (this.#episode?.isLogged && !previousEpisode?.isLogged) {
+      const { isSingleByDefault } = this.#server.options
       const holders = this.#slotHolders === 'logged' ? undefined : this.#slotHolders
       this.#server.reporter.write(
-        overloadStartLine(this.#oldestConnections, this.#server.options, holders),
+        overloadStartLine(
+          this.#oldestConnections,
+          { overload: state.settings.overload, isSingleByDefault },
+          holders,
+        ),
       )
       if (holders !== undefined) this.#slotHolders = 'logged'
     }
