@@ -36,9 +36,12 @@ export async function receiveProxyHeader(
     return { message: `the connection of ${peer} was closed: ${reason}`, mayBeHealthCheck }
   }
   const { _handle: handle } = socket as Socket & { readonly _handle: StreamHandle | null }
+  // After a reset, as in HAProxy's health check, the kernel no longer names the peer. Only a Unix
+  // socket lacks the local address too.
+  const wasReset = socket.remoteAddress === undefined && socket.localAddress !== undefined
+  if (handle === null || wasReset) return refuse(closedEarlyReason)
   if (!isTrustedPeer(trustedProxies, socket))
-    return refuse('it is not in trustedProxies', handle === null || !hasSentData(handle.fd))
-  if (handle === null) return refuse(closedEarlyReason)
+    return refuse('it is not in trustedProxies', !hasSentData(handle.fd))
   const reader = new ProxyHeaderReader(handle.fd)
   // The header has nearly always arrived by now.
   let result = reader.read()

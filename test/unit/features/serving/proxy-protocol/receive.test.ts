@@ -8,6 +8,7 @@ import { createServer as createHttpServer, type IncomingMessage } from 'node:htt
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import type { Test } from 'tap'
 import { test } from 'tap'
+import { closedEarlyReason } from '../../../../../src/features/serving/proxy-protocol/header-reader.js'
 import { receiveProxyHeader } from '../../../../../src/features/serving/proxy-protocol/receive.js'
 import { parseTrustedProxies } from '../../../../../src/options/trusted-networks.js'
 import { isReadable, peek } from '../../../../../src/system/descriptors.js'
@@ -247,6 +248,22 @@ test('PROXY protocol: an untrusted peer is closed without being read', async (t)
   const { outcome, socket } = await askUntrusted([tcp4Header], 'stay')
   t.equal(outcome, 'the connection of 127.0.0.1 was closed: it is not in trustedProxies')
   t.equal(socket.destroyed, true)
+})
+
+test('PROXY protocol: a proxy that sends its header and resets has closed early', async (t) => {
+  const server = createServer({ pauseOnConnect: true }).listen(0, '127.0.0.1')
+  t.teardown(() => server.close())
+  await once(server, 'listening')
+  const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
+  const [[socket]] = await Promise.all([once(server, 'connection'), once(client, 'connect')])
+  await new Promise((resolve) => client.write(unknownHeader, resolve))
+  client.resetAndDestroy()
+  // The getter `remoteAddress` would cache the address.
+  await waitUntil(() => socket._handle.getpeername({}) !== 0, 'the reset to arrive')
+  t.strictSame(await receiveProxyHeader(socket, parseTrustedProxies(['loopback'])), {
+    message: `the connection of a client was closed: ${closedEarlyReason}`,
+    mayBeHealthCheck: true,
+  })
 })
 
 test('PROXY protocol: Unix socket peers are trusted only if trustedProxies has unix or loopback', async (t) => {
