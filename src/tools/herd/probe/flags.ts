@@ -27,7 +27,7 @@ export function herdTestCommand(onFlags: (flags: HerdTestFlags) => void): Comman
     .addHelpText(
       'after',
       `
-ADDRESS is an http:// URL, a PORT, a HOST:PORT or the path of a Unix socket.
+ADDRESS is an http:// URL, a PORT, [tcp://]HOST:PORT or the path of a Unix socket.
 The server may be written in any language. It gets fewer than 600 connections,
 at most 64 at a time, within 15 s. Run this as the server's user or as root.
 Every verdict exits with 0. Linux only.`,

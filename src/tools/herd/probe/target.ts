@@ -30,11 +30,12 @@ export function parseTarget(address: string, send: string | undefined): Target {
     return parseUrl(address)
   }
   throwUsageErrorIf(
-    /^https:/i.test(address),
+    /^(https:|tls:\/\/)/i.test(address),
     'herd test does not use TLS: give only the port, to test it without a request',
   )
   const request = decodeEscapes(send ?? '')
-  const endpoint = parseEndpoint(address)
+  // `preforkd status` prints addresses with these schemes.
+  const endpoint = parseEndpoint(address.replace(/^(tcp|scgi):\/\/(?=[^/]+$)/i, ''))
   const label = /^\d+$/.test(address) ? `port ${address}` : address
   return { label, endpoint, isHttp: false, request, keepAliveRequest: request }
 }

@@ -28,14 +28,26 @@ t.test('parseTarget: accepts URLs, ports and Unix sockets', async (t) => {
     ['[0::1]:81', { host: '::1', port: 81 }],
     ['HTTP://LocalHost', { host: 'localhost', port: 80 }],
     ['http://[::ffff:127.0.0.1]:81/a', { host: '127.0.0.1', port: 81 }],
+    ['tcp://localhost:81', { host: 'localhost', port: 81 }],
+    ['scgi://[::1]:81', { host: '::1', port: 81 }],
     ['unix:app', { path: 'app' }],
     ['app.sock', { path: 'app.sock' }],
     ['/run/a:1', { path: '/run/a:1' }],
   ] as const)
     t.strictSame(parseTarget(address, undefined).endpoint, endpoint, address)
-  for (const address of ['', '0', '65536', 'localhost', 'localhost:80/a', 'ftp://a/', 'http://'])
+  for (const address of [
+    '',
+    '0',
+    '65536',
+    'localhost',
+    'localhost:80/a',
+    'ftp://a/',
+    'tcp://a:1/b',
+    'http://',
+  ])
     t.throws(() => parseTarget(address, undefined), /^ADDRESS must be/, address)
-  t.throws(() => parseTarget('https://localhost/', undefined), /does not use TLS/)
+  for (const address of ['https://localhost/', 'tls://localhost:81'])
+    t.throws(() => parseTarget(address, undefined), /does not use TLS/, address)
   t.throws(() => parseTarget('http://localhost/', 'x'), /^--send needs/)
 })
 
