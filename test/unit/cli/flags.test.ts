@@ -84,6 +84,7 @@ t.test('parseFlags: unknown flags and stray arguments are rejected', async (t) =
   const handlerHint =
     'a handler takes no arguments, but can read process.env, as in NAME=value preforkd --handler FILE'
   for (const [argv, message] of [
+    [['--socket-mode', '660'], "unknown option --socket-mode: use --listen 'unix:/PATH?mode=0660'"],
     [
       ['--min-kids', '1'],
       'unknown option --min-kids: use --min-spare for a minimum of idle kids, or --kids for a fixed number',
