@@ -4,7 +4,7 @@
  */
 
 import { existsSync, realpathSync, type Stats, statSync } from 'node:fs'
-import { basename, dirname, join, resolve } from 'node:path'
+import { basename, delimiter, dirname, join, resolve } from 'node:path'
 
 /**
  * A supervisor or an old parent passes its own logical path in this variable. A server could not
@@ -65,6 +65,13 @@ export function tryStat(path: string): Stats | undefined {
 /** Whether the path leads to a regular file. */
 export function isFile(path: string): boolean {
   return tryStat(path)?.isFile() === true
+}
+
+/** The real path of the file that a shell would find for this command. */
+export function findInPath(name: string): string | undefined {
+  const directories = (process.env.PATH ?? '').split(delimiter)
+  const link = directories.map((directory) => resolve(directory, name)).find(isFile)
+  return link && realpathSync(link)
 }
 
 /** Whether both paths exist and lead to the same file or directory. */

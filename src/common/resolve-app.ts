@@ -12,9 +12,9 @@ import {
   readSync,
   realpathSync,
 } from 'node:fs'
-import { basename, delimiter, dirname, extname, join, resolve } from 'node:path'
+import { basename, dirname, extname, join, resolve } from 'node:path'
 import { decodeText } from './decode-text.js'
-import { isFile, isSameFile, listDirectoriesUpFrom } from './directory.js'
+import { findInPath, isFile, isSameFile, listDirectoriesUpFrom } from './directory.js'
 import { withoutPnpmVersion } from './pnpm-paths.js'
 import { findPnpBin, pnpNodeFlags } from './yarn-pnp.js'
 
@@ -322,12 +322,6 @@ export function isInstalledCommand(name: string, cwd: string): boolean {
   return (
     /^\w[\w-]*$/.test(name) && (findPackageBin(name, cwd) ?? findPnpBin(name, cwd)) !== undefined
   )
-}
-
-function findInPath(name: string): string | undefined {
-  const directories = (process.env.PATH ?? '').split(delimiter)
-  const link = directories.map((directory) => resolve(directory, name)).find(isFile)
-  return link && realpathSync(link)
 }
 
 function findNpmScript(name: string, cwd: string): string | undefined {

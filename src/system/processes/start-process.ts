@@ -5,6 +5,8 @@
 
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { findInPath } from '../../common/directory.js'
 import { SystemError } from '../../common/errors.js'
 import { spawnKeepingFlags } from './shared-flags.js'
 
@@ -59,5 +61,8 @@ export const runningExecutable = '/proc/self/exe'
 
 /** The path for spawning another Node.js. */
 export function nodeExecutable(): string {
-  return existsSync(process.execPath) ? process.execPath : runningExecutable
+  const { execPath } = process
+  if (existsSync(runningExecutable)) return existsSync(execPath) ? execPath : runningExecutable
+  // On Linux without /proc, `execPath` is the command as it was typed, such as `node`.
+  return execPath.includes('/') ? resolve(execPath) : (findInPath(execPath) ?? execPath)
 }
