@@ -171,9 +171,10 @@ async function loadExportedConfig(file: string): Promise<object> {
   } catch (error) {
     if (error instanceof UsageError) throw error
     if ((error as NodeJS.ErrnoException).code === 'ERR_UNKNOWN_FILE_EXTENSION') {
-      throw new UsageError(
-        `configuration file ${file} is not JavaScript, which is all that Node.js ${process.version} can run: use 22.18 or later`,
-      )
+      const problem = /\.[cm]?ts$/.test(file)
+        ? `is not JavaScript, which is all that Node.js ${process.version} can run: use 22.18 or later`
+        : 'has an unknown extension: use .mjs, .js, .cjs or .json'
+      throw new UsageError(`configuration file ${file} ${problem}`)
     }
     throw new UsageError(`configuration file ${file} failed to load: ${summarizeError(error)}`, {
       cause: await findErrorLocation(error, file),

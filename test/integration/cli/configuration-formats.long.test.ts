@@ -67,6 +67,13 @@ test('JSON configuration: UTF-16 without a byte order mark gets an error that na
   }
 })
 
+test('configuration file: an unknown extension gets the list of known ones', async (t) => {
+  await t.rejects(
+    readOptions(t.testdir({ 'app.yaml': 'kids: 3' }), {}, ['--config', 'app.yaml']),
+    /app\.yaml has an unknown extension: use \.mjs, /,
+  )
+})
+
 test('configuration file: preforkd.config.cjs is used only if preforkd.config.json does not exist', async (t) => {
   const commonJs = `module.exports = { handler: './h.js', kids: 2 }`
   t.match(await readOptions(t.testdir({ 'preforkd.config.cjs': commonJs })), {
