@@ -3,6 +3,7 @@
 import { exitCodes } from '../common/errors.js'
 import { inheritedAddresses } from '../features/operations/service/system/handover-format.js'
 import { listenChosenByApp } from '../options/definitions/serving.js'
+import { describeIneffectiveOptions } from '../options/ineffective-options.js'
 import { assertEnoughDescriptors } from '../system/processes/descriptor-limits.js'
 import type { FileTrust } from '../system/processes/file-trust.js'
 import {
@@ -12,6 +13,7 @@ import {
   resolveConfigFile,
   withListenAddresses,
 } from './configuration.js'
+import { rejectMistakenEntry } from './missing-entry.js'
 import { computeStartIdentity } from './repeated-start.js'
 import type { ServerFlags } from './server-flags.js'
 import type { TypedCommand } from './typed-command.js'
@@ -40,12 +42,15 @@ export async function runServer(
   // Read these now: the service removes them from the environment, and a reload must keep the same
   // addresses.
   const inheritedListeners = flags.action === 'serve' ? inheritedAddresses(env) : []
+  let isFirstLoad = true
   const loadConfiguration = async (
     trust?: FileTrust,
     previousFile?: string,
   ): Promise<Configuration> => {
     const currentFlags = typedCommand?.refreshFlags(flags, trust) ?? flags
     const read = await readConfiguration(currentFlags, env, cwd, previousFile, trust)
+    if (isFirstLoad) rejectMistakenEntry(currentFlags, read, cwd)
+    isFirstLoad = false
     const start = computeStartIdentity(read, cwd, flags.envFiles, typedCommand)
     const configuration = { ...read, start }
     const { explicitOptions, env: known } = configuration
@@ -73,8 +78,11 @@ export async function runServer(
     process.stdout.write(formatConfiguration(configuration))
     return exitCodes.stopped
   }
-  for (const { message } of checkEmptyAllowFrom(configuration))
-    process.stderr.write(`preforkd: ${message}\n`)
+  const warnings = [
+    ...checkEmptyAllowFrom(configuration).map(({ message }) => message),
+    ...describeIneffectiveOptions(configuration.options),
+  ]
+  for (const warning of warnings) process.stderr.write(`preforkd: ${warning}\n`)
   const { checkConfiguration, checkWithoutStarting, findReasonNotToStart } = await import(
     './check.js'
   )
