@@ -11,7 +11,7 @@ const portIn = (summary: string) => Number(/:(\d+),/.exec(summary)?.[1])
 
 /** Keeps its data in memory, and saves all of it after each change and at its end, as lowdb does. */
 const fileApp = `const fs = require('node:fs')
-  const orders = JSON.parse(fs.readFileSync('orders.json', 'utf8'))
+  const orders = fs.existsSync('orders.json') ? JSON.parse(fs.readFileSync('orders.json')) : []
   const save = () => fs.writeFileSync('orders.json', JSON.stringify(orders))
   process.on('SIGTERM', () => { save(); process.exit(0) })
   require('node:http').createServer((request, response) => setTimeout(() => {
@@ -21,7 +21,7 @@ const fileApp = `const fs = require('node:fs')
   }, 10)).listen(0, '127.0.0.1')`
 
 test('one copy: no acknowledged write is lost in reloads, an upgrade and a --check', async (t) => {
-  const account = new Account(t, { 'server.js': fileApp, 'orders.json': '[]' })
+  const account = new Account(t, { 'server.js': fileApp })
   const port = portIn(await account.output(['-d', 'server.js']))
   const answers = new Map<string, unknown>()
   let isDone = false
