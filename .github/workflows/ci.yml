@@ -39,7 +39,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The upgrade tests build earlier releases from the history.
+          # The upgrade tests build the last release from the history, and fail without it.
           fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-node@v5

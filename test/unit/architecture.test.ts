@@ -13,9 +13,6 @@ import ts from 'typescript'
  * Each top-level folder or file of src is a part. A part may import only its own files and parts of
  * a lower rank, so parts of equal rank, such as parent and kid, never import each other. Type
  * imports count too.
- *
- * src/compat adapts the formats of other releases. An adapter that needs the code of a higher part
- * is in a `compat` folder of that part instead.
  */
 const rankByPart: Readonly<Record<string, number>> = {
   common: 1,
@@ -23,14 +20,13 @@ const rankByPart: Readonly<Record<string, number>> = {
   protocol: 3,
   core: 4,
   system: 5,
-  compat: 6,
-  parent: 7,
-  kid: 7,
-  features: 8,
-  index: 9,
-  service: 9,
-  tools: 10,
-  cli: 11,
+  parent: 6,
+  kid: 6,
+  features: 7,
+  index: 8,
+  service: 8,
+  tools: 9,
+  cli: 10,
 }
 
 /**
@@ -41,15 +37,7 @@ const layersByPart: Readonly<Record<string, readonly string[]>> = {
   system: ['', 'files', 'processes', 'sockets'],
   parent: ['kids/spawn', 'kids', 'loop', 'reporting', 'server'],
   // The kid runtime knows no protocol. Its top-level files are the interface to the protocols.
-  kid: [
-    'runtime/scheduler',
-    'runtime/handler',
-    'runtime',
-    'runtime/compat',
-    'runtime/loop',
-    'lifecycle',
-    '',
-  ],
+  kid: ['runtime/scheduler', 'runtime/handler', 'runtime', 'runtime/loop', 'lifecycle', ''],
 }
 
 /** The folders of src/features, each with the other groups that it may import. */

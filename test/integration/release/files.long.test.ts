@@ -2,24 +2,14 @@
 
 import { copyFileSync, linkSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { get } from 'node:http'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { test } from 'tap'
-import { shortTempDirectory } from '../../support/harness/addresses.js'
 import { DeployDirectory, handlerSource, ServerUnderLoad } from '../../support/harness/deploy.js'
 import { skipIfNodeIsShared } from '../../support/harness/peers.js'
 import { waitUntil } from '../../support/harness/processes.js'
 import { CliRun } from '../../support/harness/run.js'
-import {
-  buildRelease,
-  cliPathOf,
-  currentCheckout,
-  install,
-  nameRelease,
-  releases,
-  sampleReleases,
-  skipWithoutHistory,
-} from './releases.js'
+import { buildLastRelease, cliPathOf, currentCheckout, install, lastRelease } from './releases.js'
 
 /** Kills every kid, and waits until all are replaced. */
 async function killKids(server: ServerUnderLoad): Promise<void> {
@@ -79,91 +69,25 @@ test('removed installation: the server keeps serving and answers ctl, even witho
   await server.end(t)
 })
 
-for (const commit of sampleReleases(releases)) {
-  test(`replaced installation: ${nameRelease(commit)} and this release can overwrite each other while one is running`, {
-    skip: skipWithoutHistory,
-  }, async (t) => {
-    const oldRelease = buildRelease(commit)
-    for (const [running, installed] of [
-      [oldRelease, currentCheckout],
-      [currentCheckout, oldRelease],
-    ] as const) {
-      const deploy = new DeployDirectory(t)
-      const folder = deploy.path('release')
-      install(running, folder)
-      const args = ['--handler', deploy.handler, '--kids', '2']
-      const server = new ServerUnderLoad(t, args, undefined, { program: cliPathOf(folder) })
-      await server.waitForLog(/^ready: /)
-      rmSync(folder, { recursive: true })
-      install(installed, folder)
-      await killKids(server)
-      await server.waitForVersion('one')
-      await reload(server, deploy)
-      await server.end(t)
-    }
-  })
-}
-
-test('removed installation: a 0.1.0 server keeps serving when ctl, list or another server probes it', {
-  skip: skipWithoutHistory,
-}, async (t) => {
-  const oldRelease = buildRelease('ed51a5a')
-  const deploy = new DeployDirectory(t)
-  const env = { XDG_RUNTIME_DIR: deploy.path('.') }
-  for (const [at, control] of ['on', deploy.path('control')].entries()) {
-    const folder = deploy.path(`release${at}`)
-    install(oldRelease, folder)
-    const args = ['--handler', deploy.handler, '--kids', '1', '--control', control]
-    const program = cliPathOf(folder)
-    const server = new ServerUnderLoad(t, args, undefined, {
-      program,
-      env: { ...process.env, ...env },
-    })
+test(`replaced installation: ${lastRelease.version} and this release can overwrite each other while one is running`, async (t) => {
+  const oldRelease = buildLastRelease()
+  for (const [running, installed] of [
+    [oldRelease, currentCheckout],
+    [currentCheckout, oldRelease],
+  ] as const) {
+    const deploy = new DeployDirectory(t)
+    const folder = deploy.path('release')
+    install(running, folder)
+    const args = ['--handler', deploy.handler, '--kids', '2']
+    const server = new ServerUnderLoad(t, args, undefined, { program: cliPathOf(folder) })
     await server.waitForLog(/^ready: /)
     rmSync(folder, { recursive: true })
-    const selector = at === 0 ? ['--pid', `${server.parent}`] : ['--control', control]
-    const ctl = new CliRun(t, ['ctl', 'status', ...selector], { env })
-    t.equal(await ctl.end(t), 1)
-    t.match(
-      ctl.stderr,
-      `the server with pid ${server.parent} runs preforkd 0.1.0 from deleted files`,
-    )
-    const listRun = new CliRun(t, ['list'], { env })
-    await listRun.end(t)
-    const sameNamedSocket = join(shortTempDirectory(t), 'control')
-    const addressArgs = [
-      '--listen',
-      '127.0.0.1:0',
-      ...(at === 0 ? [] : ['--control', sameNamedSocket]),
-    ]
-    const nextRun = new CliRun(t, ['--handler', deploy.handler, ...addressArgs], { env })
-    await nextRun.ready()
-    if (at > 0) {
-      const otherRun = new CliRun(t, ['ctl', 'status', '--control', sameNamedSocket], { env })
-      t.equal(await otherRun.end(t), 0, `a socket of the same name may be asked ${otherRun.stderr}`)
-    }
-    nextRun.signal('SIGTERM')
-    await nextRun.end(t)
+    install(installed, folder)
+    await killKids(server)
     await server.waitForVersion('one')
+    await reload(server, deploy)
     await server.end(t)
   }
-})
-
-test("removed installation: ctl still works when a kid's socket resembles a 0.1.0 control socket", async (t) => {
-  const deploy = new DeployDirectory(t)
-  const folder = deploy.path('release')
-  install(currentCheckout, folder)
-  const [control, served] = [join(shortTempDirectory(t), 's'), join(shortTempDirectory(t), 's')]
-  const args = ['--handler', deploy.handler, '--control', control, '--listen', `unix:${served}`]
-  const server = new CliRun(t, [...args, '--kids', '1'], { program: cliPathOf(folder) })
-  await server.ready()
-  rmSync(folder, { recursive: true })
-  // Now the kid's socket can no longer be distinguished from the control socket by its path.
-  renameSync(dirname(served), `${dirname(served)}.moved`)
-  const ctl = new CliRun(t, ['ctl', 'status', '--control', control])
-  t.equal(await ctl.end(t), 0, ctl.stderr)
-  renameSync(`${dirname(served)}.moved`, dirname(served))
-  await server.stop(t)
 })
 
 test('symlinked directory: a reload and an upgrade follow the symlink', async (t) => {

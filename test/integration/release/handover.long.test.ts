@@ -1,6 +1,5 @@
 /**
- * Tests how a new parent reads the handover from parents of other releases. This process acts as
- * the old parent.
+ * Tests how a new parent reads the handover of an upgrade. This process acts as the old parent.
  */
 
 import { fstatSync } from 'node:fs'
@@ -26,7 +25,7 @@ interface Case {
   readonly listen?: string
   readonly name?: string
   readonly env?: Readonly<Record<string, string>>
-  readonly handover: (listener: Listener, at: string, inodes: readonly string[]) => unknown
+  readonly handover: (listener: Listener, at: string, inodes: readonly string[]) => object
   readonly answer?: string
   /** The listener's name, as the handler sees it. */
   readonly serves?: string
@@ -45,12 +44,6 @@ const cases: Readonly<Record<string, Case>> = {
     stderr: `preforkd: ${laterReleaseError}\n`,
     code: 2,
   },
-  'upgrade handover: the pre-release list format is accepted, where a bare port had one listener': {
-    handover: (listener, at) => [{ key: at, ...listener }],
-    listen: 'PORT',
-    serves: '127.0.0.1:PORT',
-    stderr: 'on 127.0.0.1:PORT, [::1]:PORT, pid',
-  },
   'upgrade handover: the spelling of a listen address may change if the address stays the same': {
     handover: (listener, at, inodes) => ({ inodes, left: [{ key: at.slice(10), ...listener }] }),
     listen: 'web=127.0.0.1:PORT',
@@ -64,8 +57,8 @@ const cases: Readonly<Record<string, Case>> = {
       serves: 'web',
       stderr: 'ready: 1 kid on 127.0.0.1:PORT, pid',
     },
-  'upgrade handover: a list that names a different socket is rejected': {
-    handover: () => [{ key: '127.0.0.1:1', address: { kind: 'tcp', host: '127.0.0.1', port: 1 } }],
+  'upgrade handover: one that names other files is rejected': {
+    handover: (listener, at) => ({ inodes: ['1', '2'], left: [{ key: at, ...listener }] }),
     listen: '127.0.0.1:0',
     answer: '',
     code: 2,
@@ -94,7 +87,12 @@ for (const [title, testCase] of Object.entries(cases)) {
     const { readFd, writeFd } = openPipe()
     const fds = [listener.fd, writeFd]
     const inodes = fds.map((fd) => String(fstatSync(fd, { bigint: true }).ino))
-    const handoverJson = JSON.stringify(expected.handover(listener, `127.0.0.1:${port}`, inodes))
+    const handoverJson = JSON.stringify({
+      version: 2,
+      firstKid: 1,
+      workers: 0,
+      ...expected.handover(listener, `127.0.0.1:${port}`, inodes),
+    })
     const args = ['--no-config', '--handler', handler, '--kids', '1']
     if (expected.listen !== undefined) args.push('--listen', expected.listen.replace('PORT', port))
     const newParent = new CliRun(t, args, {

@@ -4,14 +4,12 @@ import { test } from 'tap'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
 import { Account, pidIn } from '../cli/account.js'
 import { makeUserDirectory } from '../cli/user-session.js'
-import { buildRelease, cliPathOf, install, releases, skipWithoutHistory } from './releases.js'
+import { buildLastRelease, cliPathOf, install } from './releases.js'
 
-test('--name: `npm start` finds a server of the previous release, also with another env file', {
-  skip: skipWithoutHistory,
-}, async (t) => {
+test('--name: `npm start` finds a server of the previous release, also with another env file', async (t) => {
   const previous = shortTempDirectory(t)
   makeUserDirectory(previous)
-  install(buildRelease(releases.at(-1) ?? releases[0]), previous)
+  install(buildLastRelease(), previous)
   const account = new Account(t, { 'job.js': 'setInterval(() => {}, 1000)', a: '', b: '' })
   account.write('package.json', { scripts: { start: 'node job.js' } })
   const args = ['-d', '--config', 'c.json', '--name', 'queue', '--listen', 'off', 'npm', 'start']

@@ -1,6 +1,6 @@
 /**
- * Tests upgrades under load from each release to this checkout and back, and apps that use another
- * release's modules.
+ * Tests upgrades under load from the last release to this checkout and back, and apps that use the
+ * other release's modules.
  */
 
 import { once } from 'node:events'
@@ -13,41 +13,42 @@ import { request } from '../../support/clients/scgi-requests.js'
 import { makeCertificate } from '../../support/harness/certificates.js'
 import { DeployDirectory, ServerUnderLoad } from '../../support/harness/deploy.js'
 import { isAlive, waitUntil } from '../../support/harness/processes.js'
-import { type CliRun, runForStdout, startServer } from '../../support/harness/run.js'
+import { type CliRun, freePorts, runForStdout, startServer } from '../../support/harness/run.js'
 import { unexpectedWarnings } from '../../support/harness/unexpected-warnings.js'
-import {
-  buildRelease,
-  cliPathOf,
-  currentCheckout,
-  firstRelease,
-  install,
-  nameRelease,
-  releases,
-  sampleReleases,
-  skipWithoutHistory,
-} from './releases.js'
+import { ForkingServer } from '../process/units.js'
+import { buildLastRelease, cliPathOf, currentCheckout, install, lastRelease } from './releases.js'
 
 /** How many times a server is upgraded and downgraded. Use `ROUNDS=5` for measurements. */
 const rounds = Number(process.env.ROUNDS ?? 1)
 
-const laterReleases = sampleReleases(releases.filter((commit) => commit !== firstRelease))
+/** Both releases, and a symlink `current` that points to the last release at first. */
+class Installations extends DeployDirectory {
+  readonly program = cliPathOf(this.path('current'))
 
-/** A directory whose `current` symlink points to one of several releases. */
-class ReleaseDirectory extends DeployDirectory {
-  constructor(t: Test, releases: Readonly<Record<string, string>>, text?: string) {
+  constructor(t: Test, text?: string) {
     super(t, text)
-    for (const [name, from] of Object.entries(releases)) install(from, this.path(name))
+    install(buildLastRelease(), this.path('last'))
+    install(currentCheckout, this.path('today'))
+    symlinkSync('last', this.path('current'))
   }
 
-  /** Points `current` to this release. */
-  use(name: string): void {
-    symlinkSync(name, this.path('next'))
-    renameSync(this.path('next'), this.path('current'))
+  /** Upgrades the server to this checkout and back, and runs `check` under each new parent. */
+  async upgradeAndReturn(t: Test, run: CliRun, check: () => Promise<void>): Promise<void> {
+    for (let round = 0; round < 2 * rounds; round++) {
+      symlinkSync(round % 2 === 0 ? 'today' : 'last', this.path('next'))
+      renameSync(this.path('next'), this.path('current'))
+      const oldParent = newestParent(run)
+      process.kill(oldParent, 'SIGUSR2')
+      const { msg } = await run.logged(/^(ready: |upgrade failed)/, round + 2)
+      t.match(msg, /^ready: 2 kids/)
+      await waitUntil(() => !isAlive(oldParent), 'the old parent to end')
+      await check()
+    }
   }
+}
 
-  get program(): string {
-    return cliPathOf(this.path('current'))
-  }
+function newestParent(run: CliRun): number {
+  return Number(/, pid (\d+)/.exec(run.lines(/^ready: /).at(-1) ?? '')?.[1])
 }
 
 /** A handler that stores the first parent's pid, to show that `kid.store` survives an upgrade. */
@@ -57,62 +58,43 @@ const storeHandler = `export default async (socket, { store }) => {
   socket.end('first ' + (await store.get('first')))
 }\n`
 
-// The first release cannot read today's handover, so there is no way back to it.
-test(`upgrade: from ${nameRelease(firstRelease)} to this release, without a failed client`, {
-  skip: skipWithoutHistory,
-}, async (t) => {
-  const deploy = new ReleaseDirectory(t, {
-    old: buildRelease(firstRelease),
-    today: currentCheckout,
-  })
-  deploy.use('old')
+const thereAndBack = `from ${lastRelease.version} to this release and back`
+
+test(`upgrade: a handler goes ${thereAndBack}, without a failed client`, async (t) => {
+  const deploy = new Installations(t, storeHandler)
   const pidFile = deploy.path('pid')
-  const args = ['--handler', deploy.handler, '--kids', '2', '--pid-file', pidFile]
-  const server = new ServerUnderLoad(t, args, undefined, { program: deploy.program })
-  await server.waitForLog(/^ready: /)
-  const oldParent = server.parent
+  const args = ['--handler', deploy.handler, '--kids', '2', '--messages', 'on']
+  const server = await ServerUnderLoad.ready(t, [...args, '--pid-file', pidFile], undefined, {
+    program: deploy.program,
+  })
+  const first = `first ${server.parent}`
   server.clients.begin(8)
   await server.clients.waitForMore(50)
-  deploy.use('today')
-  server.signal('SIGUSR2')
-  t.match(await server.waitForLog(/^(ready: |upgrade failed)/, 2), /^ready: /)
-  await waitUntil(() => !isAlive(oldParent), 'the old parent to end')
-  await server.clients.waitForMore(50)
+  await deploy.upgradeAndReturn(t, server.run, async () => {
+    t.equal(await server.ask(), first, 'the shared store has survived')
+    await server.clients.waitForMore(50)
+  })
+  t.comment(`${server.clients.ledger.sent} clients`)
   await server.end(t, [pidFile, `${pidFile}.old`])
 })
 
-for (const commit of laterReleases) {
-  test(`upgrade: from ${nameRelease(commit)} to this release and back, without a failed client`, {
-    skip: skipWithoutHistory,
-  }, async (t) => {
-    const oldRelease = buildRelease(commit)
-    const deploy = new ReleaseDirectory(
-      t,
-      { old: oldRelease, today: currentCheckout },
-      storeHandler,
-    )
-    deploy.use('old')
-    const pidFile = deploy.path('pid')
-    const args = ['--handler', deploy.handler, '--kids', '2', '--messages', 'on']
-    const server = new ServerUnderLoad(t, [...args, '--pid-file', pidFile], undefined, {
-      program: deploy.program,
+for (const [kind, workers] of [
+  ['an app', []],
+  ['an app that forks', ['web', 'web']],
+] as const) {
+  test(`upgrade: ${kind} goes ${thereAndBack}, without a failed request`, async (t) => {
+    const deploy = new Installations(t)
+    const plan = { port: await freePorts(), workers }
+    const server = await ForkingServer.ready(t, plan, ['--kids', '2'], { program: deploy.program })
+    const { run } = server
+    await server.startTraffic()
+    await deploy.upgradeAndReturn(t, run, async () => {
+      const instances = (await server.meet(2)).map(({ instance }) => instance)
+      t.strictSame(instances, ['0', '1'], 'both new processes serve')
     })
-    await server.waitForLog(/^ready: /)
-    const first = `first ${server.parent}`
-    server.clients.begin(8)
-    await server.clients.waitForMore(50)
-    for (let round = 0; round < 2 * rounds; round++) {
-      deploy.use(round % 2 === 0 ? 'today' : 'old')
-      const before = server.parent
-      server.signal('SIGUSR2')
-      await server.waitForLog(/^(ready: |upgrade failed)/, round + 2)
-      t.same(server.lines(/^upgrade failed/), [])
-      await waitUntil(() => !isAlive(before), 'the old parent to end')
-      t.equal(await server.ask(), first, 'the shared store has survived')
-      await server.clients.waitForMore(50)
-    }
-    t.comment(`${server.clients.ledger.sent} clients`)
-    await server.end(t, [pidFile, `${pidFile}.old`])
+    await server.stopTraffic()
+    process.kill(newestParent(run), 'SIGTERM')
+    t.equal(await run.end(t), 0)
   })
 }
 
@@ -158,34 +140,30 @@ const apps: Record<string, [text: string, flags: string[], ask: (run: CliRun) =>
     ],
   }
 
-for (const commit of laterReleases) {
-  for (const [name, [text, flags, ask]] of Object.entries(apps)) {
-    const title = `mixed releases (${name}): the app, the server and ctl may each be ${nameRelease(commit)} or this release`
-    test(title, { skip: skipWithoutHistory }, async (t) => {
-      for (const [server, app] of [
-        [currentCheckout, buildRelease(commit)],
-        [buildRelease(commit), currentCheckout],
-      ] as const) {
-        const deploy = new DeployDirectory(t, text)
-        install(app, deploy.path('node_modules/preforkd'))
-        const controlArgs = ['--control', deploy.path('control')]
-        const args = ['--handler', deploy.handler, ...flags, ...controlArgs]
-        const run = await startServer(t, args, { program: cliPathOf(server) })
-        t.match(await ask(run), 'hello')
-        const kids = await runForStdout(t, ['ctl', 'kids', ...controlArgs], {
-          program: cliPathOf(app),
-        })
-        t.match(kids, /^kid +pid .*\n +1 /, 'preforkd ctl of the other release finds the first kid')
-        await run.stop(t)
-        t.strictSame(unexpectedWarnings(run.log), [])
-      }
-    })
-  }
+for (const [name, [text, flags, ask]] of Object.entries(apps)) {
+  const title = `mixed releases (${name}): the app, the server and ctl may each be ${lastRelease.version} or this release`
+  test(title, async (t) => {
+    for (const [server, app] of [
+      [currentCheckout, buildLastRelease()],
+      [buildLastRelease(), currentCheckout],
+    ] as const) {
+      const deploy = new DeployDirectory(t, text)
+      install(app, deploy.path('node_modules/preforkd'))
+      const controlArgs = ['--control', deploy.path('control')]
+      const args = ['--handler', deploy.handler, ...flags, ...controlArgs]
+      const run = await startServer(t, args, { program: cliPathOf(server) })
+      t.match(await ask(run), 'hello')
+      const kids = await runForStdout(t, ['ctl', 'kids', ...controlArgs], {
+        program: cliPathOf(app),
+      })
+      t.match(kids, /^kid +pid .*\n +1 /, 'preforkd ctl of the other release finds the first kid')
+      await run.stop(t)
+      t.strictSame(unexpectedWarnings(run.log), [])
+    }
+  })
 }
 
-test('mixed releases (HTTP/2 over TLS): a canceled request and a closed socket free the only slot', {
-  skip: skipWithoutHistory,
-}, async (t) => {
+test('mixed releases (HTTP/2 over TLS): a canceled request and a closed socket free the only slot', async (t) => {
   const { cert, key } = makeCertificate(t.testdir())
   const source = `import { readFileSync } from 'node:fs'
     import { createSecureServer } from 'node:http2'
@@ -196,8 +174,8 @@ test('mixed releases (HTTP/2 over TLS): a canceled request and a closed socket f
       else response.on('close', () => {}).write('never ends')
     }))`
   for (const [server, app] of [
-    [currentCheckout, buildRelease('d96444e4')],
-    [buildRelease('d96444e4'), currentCheckout],
+    [currentCheckout, buildLastRelease()],
+    [buildLastRelease(), currentCheckout],
   ] as const) {
     const deploy = new DeployDirectory(t, source)
     install(app, deploy.path('node_modules/preforkd'))

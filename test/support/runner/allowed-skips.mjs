@@ -8,7 +8,6 @@ const faultFacilities = '(memory groups|process groups|guarded pipes|next pid)'
 const allowedSkips = [
   // Input that is not part of the project.
   /^no public probes: /,
-  /^needs a clone with the whole history$/,
   // It needs Node.js 22, so it is not a dev dependency.
   /^kubernetes-models not installed$/,
   // The version of Node.js or of Linux.

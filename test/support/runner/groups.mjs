@@ -20,7 +20,7 @@ const otherFiles = { name: 'other', processes: 4 }
  * first, so that the run does not end up waiting for one process.
  */
 const rows = [
-  // These need earlier releases, and build them only once.
+  // These need the last release, and build it only once.
   { name: 'release', paths: /^integration\/release\/(?!handover)/, processes: 1 },
   // Each of these takes minutes, so together they would be the last process to end.
   { name: 'slow', paths: slowPaths, processes: Infinity },

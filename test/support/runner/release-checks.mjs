@@ -15,17 +15,11 @@ export function listChecks(suitesFolder) {
   const plain = (name) => ({ name, suite: [name] })
   const suitesFlag = suitesFolder === undefined ? [] : ['--suites', suitesFolder]
   return [
-    plain('previous'),
     ...['22', '24', '26'].map((version) => ({
       name: `nodes-${version}`,
       suite: version === '22' ? ['nodes', '--quick'] : ['nodes'],
       env: { NODES: version },
     })),
-    {
-      name: 'all-releases',
-      suite: ['nodes', '--all', 'test/integration/release'],
-      env: { NODES: '20', ALL_RELEASES: '1' },
-    },
     plain('conformance'),
     { name: 'third-party', suite: ['conformance', '--apps', '', ...suitesFlag] },
     ...['explore', 'operators'].map(plain),

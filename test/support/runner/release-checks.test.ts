@@ -26,13 +26,13 @@ test('judgeCheck: only a complete run with exit code 0 has passed', async (t) =>
 
 test('formatResults: a check without a result is shown as not run', async (t) => {
   const table = formatResults(listChecks(undefined).slice(0, 3), {
-    previous: { verdict: 'passed', seconds: 75 },
-    'nodes-22': { verdict: 'failed', seconds: 1_800, note: 'exit code 1' },
+    'nodes-22': { verdict: 'passed', seconds: 75 },
+    'nodes-24': { verdict: 'failed', seconds: 1_800, note: 'exit code 1' },
   })
   t.strictSame(table.split('\n'), [
-    'previous     passed      75 s',
-    'nodes-22     failed    1800 s  exit code 1',
-    'nodes-24     not run',
+    'nodes-22     passed      75 s',
+    'nodes-24     failed    1800 s  exit code 1',
+    'nodes-26     not run',
   ])
 })
 

@@ -8,7 +8,6 @@ const suites = {
   release: { file: 'test/support/runner/release.mjs', about: 'the suites that a release must pass, with a table of results', isSelfContained: true },
   nodes: { file: 'test/support/runner/nodes.mjs', about: 'all tests on Node.js 20, 22, 24 and 26' },
   without: { file: 'test/support/runner/without.mjs', about: 'the base server without any feature', isSelfContained: true },
-  previous: { file: 'test/suites/previous/main.ts', about: "the previous release's own tests and examples, against this build" },
   faults: { file: 'test/suites/faults/main.ts', about: 'faults injected into real servers' },
   explore: { file: 'test/suites/explore/main.ts', about: 'events in every order' },
   mutants: { file: 'test/suites/mutants/main.mjs', about: 'mutation tests on a copy of the source', isSelfContained: true },
