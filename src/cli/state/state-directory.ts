@@ -9,12 +9,18 @@ import { hostname, userInfo } from 'node:os'
 import { basename, dirname, isAbsolute, join } from 'node:path'
 import { tryStat } from '../../common/directory.js'
 import { UsageError } from '../../common/errors.js'
+import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 import { listOrEmpty } from '../../system/processes/proc.js'
 
-/** The format of all records. Readers ignore unknown fields, and skip newer versions. */
+/**
+ * The format of all records. Readers ignore unknown fields. Raising this needs a migration, because
+ * a record of any other version is only reported and kept.
+ */
 const recordVersion = 1
 /** The most records in one folder. The oldest are removed. */
 const maxRecords = 200
+/** `logs --follow` reads the records again and again, but reports each only once. */
+const reportedPaths = new Set<string>()
 
 /**
  * `servers` says where each server logs, and `attempts` does so for starts that have not succeeded.
@@ -94,9 +100,15 @@ export function writeRecord(
   const text = JSON.stringify({ version: recordVersion, host: hostname(), ...fields })
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
+    if (hasUnknownVersion(parseFile(path))) {
+      renameSync(path, `${path}.bak`)
+      reportUnknownVersion(path, `was moved to ${path}.bak`)
+    }
     writeFileSync(temporaryPath, `${text}\n`, { mode: 0o600, flag: 'wx' })
     renameSync(temporaryPath, path)
-    for (const oldPath of listNewestFirst([dirname(path)]).slice(maxRecords)) rmSync(oldPath)
+    for (const oldPath of listNewestFirst([dirname(path)]).slice(maxRecords)) {
+      if (!hasUnknownVersion(parseFile(oldPath))) rmSync(oldPath)
+    }
   } catch {
     // The home directory is read-only or full. A leftover file is removed once it is the oldest.
   }
@@ -139,13 +151,30 @@ export function readRecord(
 }
 
 function readRecordFile(path: string): Record<string, unknown> | undefined {
+  const record = parseFile(path)
+  if (hasUnknownVersion(record) && !reportedPaths.has(path)) {
+    reportedPaths.add(path)
+    reportUnknownVersion(path, 'is ignored: use the release that wrote it')
+  }
+  return record?.version === recordVersion && record.host === hostname() ? record : undefined
+}
+
+function parseFile(path: string): Record<string, unknown> | undefined {
   try {
-    const record = JSON.parse(readFileSync(path, 'utf8'))
-    return record.version === recordVersion && record.host === hostname() ? record : undefined
+    return JSON.parse(readFileSync(path, 'utf8'))
   } catch {
-    // It was just removed, or a power failure has left it empty.
+    // It does not exist, or a power failure has left it empty.
     return undefined
   }
+}
+
+function hasUnknownVersion(record: Record<string, unknown> | undefined): boolean {
+  return record?.version !== undefined && record.version !== recordVersion
+}
+
+function reportUnknownVersion(path: string, outcome: string): void {
+  const notice = `the record ${path} has a version that this release cannot read, and ${outcome}`
+  process.stderr.write(`preforkd: ${escapeInvisibleCharacters(notice)}\n`)
 }
 
 function listNewestFirst(directories: readonly string[]): string[] {
