@@ -68,6 +68,11 @@ export function install(from: string, folder: string): void {
   symlinkSync(join(currentCheckout, 'node_modules'), join(folder, 'node_modules'))
 }
 
+/** The path of a file that an earlier release has stored. */
+export function samplePath(name: string): string {
+  return join(currentCheckout, 'test/integration/release/samples', name)
+}
+
 /** The CLI path of a release or an installation. */
 export function cliPathOf(folder: string): string {
   return join(folder, 'dist/cli/main.js')
