@@ -575,7 +575,6 @@ const fakeSourceTree: Readonly<Record<string, string>> = {
   'cli/e.ts': '',
   'protocol/up.ts': "import '../core/pure.js'",
   'odds/a.ts': "import './gone.js'",
-  'compat/kid/up.ts': "import '../../kid/across.js'",
   // Features: between groups, within a group, and outside of any.
   'features/monitoring/scoreboard/a.ts': "import type { A } from '../../serving/http/a.js'",
   'features/serving/http/a.ts': "import type { B } from '../../monitoring/logs/b.js'",
@@ -643,7 +642,6 @@ t.test(
       'cli/proc.ts uses /proc/: only src/system reads /proc',
       'cli/proc.ts uses /proc: only src/system reads /proc',
       'common/package.ts does not open with a line that says what it is',
-      'compat/kid/up.ts imports kid/across.ts: compat is not above kid',
       'core/looks.ts imports node:events: the core has only itself',
       'core/looks.ts uses Date: the core is told all it needs',
       'core/looks.ts uses Math.random: the core never guesses',

@@ -8,7 +8,6 @@ import { type Test, test } from 'tap'
 import { parseFlags } from '../../../src/cli/flags.js'
 import { UsageError } from '../../../src/common/errors.js'
 import { cases } from '../../../src/tools/conform/cases.js'
-import { selectCases } from '../../../src/tools/conform/run.js'
 import { CliRun, fixture } from '../../support/harness/run.js'
 
 /** Generous timeouts, so that a busy machine does not fail the kid. */
@@ -50,14 +49,13 @@ test('conform command: stops after a kid fails to come up, and shows its output'
   t.equal(code, 1)
 })
 
-test('conform --only: a case can still be selected by its title from an earlier release', async (t) => {
+test('conform --only: runs the cases whose title contains the text', async (t) => {
   const handler = fixture('../../../examples/echo/handler.js')
-  const only = ['--only', 'a command in pieces']
+  const only = ['--only', 'split across']
   t.strictSame(await conform(t, ['--handler', handler, ...only, ...longTimeouts]), {
     code: 0,
     lines: ['ok   a command split across writes', '1 passed, 0 failed, 0 skipped'],
   })
-  t.equal(selectCases('in hand').length, 5, 'a part of a former title selects them too')
 })
 
 /** Returns the usage error for these flags, without starting a kid. */

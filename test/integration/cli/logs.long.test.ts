@@ -1,4 +1,4 @@
-/** `preforkd logs` on prepared files: its flags, its format, and the choice of servers. */
+/** `preforkd logs`, mostly on prepared files: its flags, its format, and the choice of servers. */
 
 import { appendFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
@@ -18,7 +18,7 @@ import { type LogSource, selectSources } from '../../../src/cli/logs/sources.js'
 import { parseUnit } from '../../../src/cli/state/log-destination.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
 import fc from '../../support/harness/fast-check.js'
-import { Account } from './account.js'
+import { Account, appSource, pidIn } from './account.js'
 
 const noon = new Date(2026, 0, 31, 12).getTime()
 
@@ -276,7 +276,6 @@ test('logs command: filters apply to a stopped server, and unusable records are 
   }
   const journal = { kind: 'journal', unit: 'shop.service', isUserUnit: false }
   writeRecord('api', { log: { kind: 'file', path: join(account.project, 'a.log') }, future: 1 })
-  writeRecord('newer', { log: journal, version: 2 })
   writeRecord('remote', { log: journal, host: 'another host' })
   writeRecord('broken', { log: null })
   account.write('../.local/state/preforkd/servers/empty.json', '')
@@ -287,6 +286,25 @@ test('logs command: filters apply to a stopped server, and unusable records are 
   writeRecord('web', { log: journal })
   const hint = await account.run(['logs', 'web'])
   t.match(hint, { exit: 1, stderr: 'run journalctl -u shop.service\n' })
+})
+
+test('logs command: in the home directory, chooses the --program server that was started there', async (t) => {
+  const account = new Account(t)
+  const elsewhere = { cwd: new Account(t, { 'app.js': appSource }).project }
+  const atHome = { cwd: account.home }
+  const common = ['--daemon', '--kids', '1']
+  await account.output([...common, 'app.js'], elsewhere)
+  const program = ['--program', 'cat', '--listen', '127.0.0.1:0']
+  const pid = pidIn(await account.output([...common, ...program], atHome))
+  // Without a record, as for another user's server, only its working directory tells where it is.
+  rmSync(join(account.logDirectory, '../servers'), { recursive: true })
+  const lines = (await account.output(['logs'], atHome)).split('\n')
+  t.match(
+    lines.filter((line) => line.includes('ready: ')),
+    { length: 1, 0: `pid ${pid}` },
+  )
+  await account.output(['kill'])
+  await account.waitUntilEmpty()
 })
 
 test('logs command: its memory use does not depend on the size of the log', async (t) => {

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
-import { serverReport } from '../../support/fakes/fixed-reports.js'
+import { statusResponse } from '../../support/fakes/fixed-reports.js'
 import { startMockControl } from '../../support/fakes/mock-control.js'
 import { withTimeout } from '../../support/harness/processes.js'
 import { cliPathOf, currentCheckout } from '../release/releases.js'
@@ -12,7 +12,7 @@ import { cliPathOf, currentCheckout } from '../release/releases.js'
 const name = 'x'.repeat(4_000_000)
 
 async function startStatusCommand(t: Test) {
-  const { path } = await startMockControl(t, { '/status': serverReport({ name }) })
+  const { path } = await startMockControl(t, { '/status': statusResponse({ name }) })
   const args = [cliPathOf(currentCheckout), 'status', '--json', '--control', path]
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })
   t.teardown(() => void child.kill())

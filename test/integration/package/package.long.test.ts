@@ -144,7 +144,7 @@ t.test('package: the JavaScript in its docs type-checks against its declarations
   t.ok(samples.length > 10)
 })
 
-/** How programs read an address. All but the first line also compile with earlier releases. */
+/** How programs read an address. */
 const addressUses = `import type { SocketAddress } from 'preforkd'
 export const port: number | undefined = server.address?.port
 for (const address of server.addresses) {

@@ -97,6 +97,18 @@ for (const clusterPrimary of ['on', 'off'] as const)
   )
 
 withServer(
+  'messages off: the parent assigns no role, so each kid is a worker with its own id',
+  { ...appOptions('talks'), kids: 2, messages: 'off' },
+  async (t, served) => {
+    const roles = (await askAll(served, 2)).map(({ id, isPrimary }) => [id, isPrimary])
+    t.strictSame(roles, [
+      [1, false],
+      [2, false],
+    ])
+  },
+)
+
+withServer(
   'clusterPrimary off: no kid is the primary, and messages still reach the other kids',
   { ...appOptions('talks'), kids: 3, clusterPrimary: 'off' },
   async (t, served) => {

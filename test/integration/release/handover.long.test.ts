@@ -5,7 +5,6 @@
 import { fstatSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
 import { test } from 'tap'
 import { close, openPipe } from '../../../src/system/descriptors.js'
 import { closeListener, type Listener } from '../../../src/system/sockets/listeners.js'
@@ -76,6 +75,12 @@ const cases: Readonly<Record<string, Case>> = {
     },
 }
 
+/** Does not wait for the end, because a new parent that is up keeps the descriptor open. */
+async function readAnswer(fd: number): Promise<string> {
+  for await (const chunk of new Socket({ fd })) return String(chunk)
+  return ''
+}
+
 const defaults = { answer: 'up\n', serves: '127.0.0.1:PORT', stderr: 'ready: 1 kid on ', code: 0 }
 
 for (const [title, testCase] of Object.entries(cases)) {
@@ -100,7 +105,7 @@ for (const [title, testCase] of Object.entries(cases)) {
       inherits: { 3: listener.fd, 4: writeFd },
     })
     close(writeFd)
-    t.equal(await withTimeout(text(new Socket({ fd: readFd })), 'an answer'), answer)
+    t.equal(await withTimeout(readAnswer(readFd), 'an answer'), answer)
     if (answer === 'up\n') {
       const { text } = await new Client(listener.address).outcome
       t.equal(text, expected.serves.replace('PORT', port))

@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http'
 import { type Test, test } from 'tap'
 import { ControlClient, SlowServerError } from '../../../../src/cli/ctl/client.js'
 import { type CommandContext, pageUrl, runCtlCommand } from '../../../../src/cli/ctl/commands.js'
-import { canaryReport, now, serverReport } from '../../../support/fakes/fixed-reports.js'
+import { canaryReport, now, statusResponse } from '../../../support/fakes/fixed-reports.js'
 import {
   describeFailure,
   refusal,
@@ -16,8 +16,8 @@ import { replaceProperties } from '../../../support/harness/replace.js'
 
 async function setUp(t: Test) {
   const mock = await startMockControl(t, {
-    '/status': serverReport(),
-    '/configuration': { files: [] },
+    '/status': statusResponse(),
+    '/configuration': { files: [], symlinks: [] },
     '/drains': { cuts: [], draining: [] },
   })
   const run = (line: string, context: Partial<CommandContext> = {}) => {
@@ -57,8 +57,8 @@ test('ctl: a command that changes a server names it in its first line', async (t
     t.strictSame([await run(line, context), posts.pop()], [`${output}\n`, post], line)
   }
   for (const [status, description] of [
-    [serverReport({ name: '' }), /\(server tcp:\/\/h:1, pid 100\)/],
-    [serverReport({ name: '', url: '' }), /\(server with pid 100\)/],
+    [statusResponse({ name: '' }), /\(server tcp:\/\/h:1, pid 100\)/],
+    [statusResponse({ name: '', url: '' }), /\(server with pid 100\)/],
     [refusal('broken'), /^reloaded \(server at \//],
   ] as const) {
     replies['/status'] = status
@@ -78,10 +78,8 @@ test('ctl start: fails for a server that is stopping, but not for another unread
   }
 })
 
-test('ctl: a mistake or an old server is reported before anything is changed', async (t) => {
-  const { run, posts, replies } = await setUp(t)
-  replies['/status'] = { ...serverReport(), canary: undefined }
-  replies['/configuration'] = refusal('there is no /configuration')
+test('ctl: a mistake is reported before anything is changed', async (t) => {
+  const { run, posts } = await setUp(t)
   for (const [line, context, failure] of [
     ['dance', {}, 'exit 2: ctl has no command "dance"'],
     ['park 1', {}, 'exit 2: unexpected argument "1": ctl park takes no arguments'],
@@ -91,9 +89,6 @@ test('ctl: a mistake or an old server is reported before anything is changed', a
     ['record', { seconds: '0' }, 'exit 2: --seconds must be'],
     ['record', { seconds: '601' }, 'exit 2: --seconds must be'],
     ['reload', { canary: 'soon' }, 'exit 2: canary '],
-    ['reload', { canary: '1m' }, /^exit 1: .* without canary support$/],
-    ['restart', { env: {} }, /^exit 1: .* runs a different preforkd version/],
-    ['upgrade', { env: {} }, /^exit 1: .* without upgrade --update-env/],
   ] as const) {
     t.match(await run(line, context), failure, line)
   }
@@ -150,7 +145,7 @@ test('ctl reload: prints slow starts, and the progress of the canary that it sta
     ...[0, 1_999, 2_000].map((elapsed) => ({ canary, now: now + elapsed })),
   ]
   replies['/status'] = (response: ServerResponse) =>
-    response.end(JSON.stringify(serverReport(statuses.shift())))
+    response.end(JSON.stringify(statusResponse(statuses.shift())))
   replies['/reload'] = (response: ServerResponse) => (reload = response)
   replies['/events'] = (response: ServerResponse) => {
     events = response
@@ -224,23 +219,4 @@ test('ControlClient: explains each way in which a request can fail', async (t) =
   await t.rejects(impatient.post('/a'), /did not respond within 0.001 s/)
   close()
   t.match(await failureOf(() => {}), /^exit 3: no server is listening/)
-})
-
-test('ctl upgrade: warns that the app forks by the latest status that it can get', async (t) => {
-  const { run, replies } = await setUp(t)
-  const { take } = replaceStdio(t)
-  const gone = (response: ServerResponse) => void response.destroy()
-  for (const [title, before, after, isWarned] of [
-    ['the old parent has exited', true, gone, true],
-    ['only the new parent reports it', false, serverReport({ programForks: true }), true],
-    ['the app no longer forks', true, serverReport(), false],
-  ] as const) {
-    replies['/status'] = serverReport({ programForks: before })
-    replies['/upgrade'] = (response: ServerResponse) => {
-      replies['/status'] = after
-      response.end('{"ok":true}')
-    }
-    t.match(await run('upgrade'), /^the new parent is up/, title)
-    t.equal(take().includes('the app forks'), isWarned, title)
-  }
 })

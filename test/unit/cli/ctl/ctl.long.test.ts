@@ -12,7 +12,7 @@ import { packageVersion } from '../../../../src/common/package.js'
 import type { ListMemberReport } from '../../../../src/features/admin/list-report.js'
 import { findProject, type Project } from '../../../../src/features/admin/project.js'
 import type { ServerReport } from '../../../../src/features/admin/report/report.js'
-import { serverReport } from '../../../support/fakes/fixed-reports.js'
+import { statusResponse } from '../../../support/fakes/fixed-reports.js'
 import {
   describeFailure,
   isolateDiscovery,
@@ -31,8 +31,8 @@ function setUp(t: Test) {
   const stdio = replaceStdio(t)
   stdio.stdout.setMaxListeners(0)
   const addServer = (name: string, pid: number, changes: Partial<ServerReport> = {}) => {
-    const status = serverReport({ name, pid, startedAt: -pid, ...changes })
-    const replies = { '/status': status, '/configuration': { files: [] } }
+    const status = statusResponse({ name, pid, startedAt: -pid, ...changes })
+    const replies = { '/status': status, '/configuration': { files: [], symlinks: [] } }
     return startMockControl(t, replies, join(directory, `${pid}.sock`))
   }
   const addList = (servers: Partial<ListMemberReport>[], pid = listPid, folder = directory) => {
@@ -110,9 +110,9 @@ test('ctl: selects the only active server, and never guesses among several', asy
   t.match(await run('ctl park'), `pid ${pidB})\nexit 0`)
   t.match(await run(`ctl stop --pid ${pidA}`), `pid ${pidA})\nexit 0`)
   t.match(await run(`ctl stop --control ${old.path}`), `pid ${pidA})\nexit 0`)
-  t.match(await run('list --json'), /^\[\{"name":"b".*\{"name":"",.*exit 0$/s, 'oldest first')
+  t.match(await run('list --json'), /^\[.*"name":"b".*"name":"",.*exit 0$/s, 'oldest first')
 
-  old.replies['/status'] = serverReport({ name: '', pid: pidA })
+  old.replies['/status'] = statusResponse({ name: '', pid: pidA })
   const several = 'exit 2: several servers are running; choose one with'
   t.equal(await run('ctl stop'), `${several} --pid or --name: ${pidB} (b), ${pidA} (tcp://h:1)`)
   t.match(await run('ctl park --name b'), `pid ${pidB})\nexit 0`)
@@ -129,7 +129,7 @@ test('ctl: ignores the old parent of an upgrade until its socket is gone', async
   const old = await addServer('a', pidA)
   await addServer('a', pidB)
   for (const phase of ['leaving', 'stopped'] as const) {
-    old.replies['/status'] = serverReport({ name: 'a', pid: pidA, phase })
+    old.replies['/status'] = statusResponse({ name: 'a', pid: pidA, phase })
     for (const line of ['ctl park', 'ctl stop', 'ctl stop a', 'ctl stop all']) {
       t.match(await run(line), `pid ${pidB})\nexit 0`, `${line}, ${phase}`)
     }
@@ -175,7 +175,7 @@ test("ctl: commands for a listed server without a control socket go to the list'
     ['ended', 'start new', 'started (server new', '/start?name=new'],
     ['ended', 'stop new', 'exit 3: no server with the name new'],
     ['ended', 'restart a', started, '/start?name=a'],
-    ['ended', 'restart a --update-env', started, '/environment?name=a', '/start?name=a'],
+    ['ended', 'restart a --update-env', started, '/environment?stopped=no&name=a', '/start?name=a'],
     ['ended', 'reload a', notRunning('stopped')],
     ['ended', 'stop a', notRunning('stopped')],
     ['ended', 'stop', 'exit 3: no server was found'],
@@ -275,7 +275,7 @@ test("ctl: with several servers running, defaults to this directory's server lis
   other.replies['/status'] = refusal('broken')
   t.match(await run('ctl stop'), ambiguous)
   const projects = [{ path: directory, realPath: directory } as never]
-  other.replies['/status'] = serverReport({ pid: pidB, projects })
+  other.replies['/status'] = statusResponse({ pid: pidB, projects })
   t.match(await run('ctl reload'), ambiguous, 'the other server is in this directory too')
   t.match(await run('ctl status'), /^server +a,.*exit 0$/s)
 
@@ -348,7 +348,7 @@ for (const line of ['ctl stop', 'ctl stop all'])
     await addServer('a', pidA)
     const crashing = await addServer('b', pidB)
     crashing.replies['/status'] = (response: ServerResponse) => {
-      const report = JSON.stringify(serverReport({ name: 'b', pid: pidB }))
+      const report = JSON.stringify(statusResponse({ name: 'b', pid: pidB }))
       response.end(report, crashing.close)
     }
     const list = await addList([
@@ -365,7 +365,7 @@ test('ctl stop: a server outside the list counts, even if its parent exits durin
   // As at the end of an upgrade.
   const oldParent = await addServer('b', pidB)
   oldParent.replies['/status'] = (response: ServerResponse) =>
-    response.end(JSON.stringify(serverReport({ name: 'b', pid: pidB })), oldParent.close)
+    response.end(JSON.stringify(statusResponse({ name: 'b', pid: pidB })), oldParent.close)
   const list = await addList([{ name: 'a', pid: pidA }])
   t.match(await run('ctl stop'), 'exit 2: several servers are running')
   t.strictSame(list.posts, [])
@@ -394,7 +394,7 @@ test('ctl: reload, status and list name a server that runs an older preforkd', a
   })
   for (const changes of [{ options }, { pid: 1 }, { pid: member.pid }]) {
     server.replies['/status'] = {
-      ...serverReport({ name: 'a', pid: pidA, version: '0.9.5' }),
+      ...statusResponse({ name: 'a', pid: pidA, version: '0.9.5' }),
       ...changes,
     }
     t.match(await run(`ctl status --control ${server.path}`), `${notice}${remedy}`)
@@ -405,18 +405,8 @@ test('ctl: reload, status and list name a server that runs an older preforkd', a
     { version: 'unknown' },
     { version: '0.9.5', phase: 'leaving' },
   ] as const) {
-    server.replies['/status'] = serverReport({ name: 'a', pid: pidA, ...changes })
+    server.replies['/status'] = statusResponse({ name: 'a', pid: pidA, ...changes })
     t.notMatch(await run('list'), 'stderr', JSON.stringify(changes))
-  }
-})
-
-test("ctl upgrade: drops an older server's advice to reload", async (t) => {
-  const { addServer, run } = setUp(t)
-  const server = await addServer('a', pidA)
-  const remedy = 'stop the server and start it again'
-  for (const advice of [`use preforkd reload, or ${remedy}`, 'reload with HUP']) {
-    server.replies['/upgrade'] = refusal(`no upgrade: why; ${advice}`)
-    t.equal(await run('ctl upgrade'), `exit 1: no upgrade: why; ${remedy}`)
   }
 })
 
@@ -433,7 +423,7 @@ test("ctl: list and a list's commands skip a server that runs outside the list",
   const lines = ['list', 'list --all', 'list --all --json', 'ctl status all']
   lines.push(`ctl status --pid ${listPid}`, `ctl reload --pid ${listPid}`)
   for (const line of lines) t.match(await run(line), 'stopped', `${line}: b is only a namesake`)
-  outsider.replies['/configuration'] = { files: [file] }
+  outsider.replies['/configuration'] = { files: [file], symlinks: [] }
   for (const line of lines) {
     const output = await run(line)
     t.match(output, /exit 0$/, line)

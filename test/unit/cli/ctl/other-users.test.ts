@@ -6,7 +6,7 @@ import type { Command } from 'commander'
 import { type Test, test } from 'tap'
 import { adminSubcommand } from '../../../../src/cli/ctl/flags.js'
 import { findProject, type Project } from '../../../../src/features/admin/project.js'
-import { serverReport } from '../../../support/fakes/fixed-reports.js'
+import { statusResponse } from '../../../support/fakes/fixed-reports.js'
 import {
   describeFailure,
   replaceStdio,
@@ -50,8 +50,8 @@ function setUp(t: Test) {
   }
   const addServer = (uid: number, pid: number) =>
     listenAs(uid, `${pid}.sock`, {
-      '/status': serverReport({ name: 'api', pid }),
-      '/configuration': { files: [] },
+      '/status': statusResponse({ name: 'api', pid }),
+      '/configuration': { files: [], symlinks: [] },
     })
   const addList = (uid: number, member: object, file = '/elsewhere/list.json') =>
     listenAs(uid, `${listPid}.list.sock`, {
@@ -130,7 +130,7 @@ test("list as root: tolerates invalid answers and symlinks among another user's 
   symlinkSync(own.path, socketPath(alice, '5000003.sock'))
   await listenAs(alice, '5000004.sock', { '/status': {} })
   await listenAs(alice, '5000005.list.sock', { '/status': { servers: 1 } })
-  await listenAs(alice, '5000006.sock', { '/status': serverReport({ name: '\x1b[2J' }) })
+  await listenAs(alice, '5000006.sock', { '/status': statusResponse({ name: '\x1b[2J' }) })
   const output = await run('list')
   t.equal(output.split(' api ').length, 2, 'the symlink is not followed')
   t.match(
@@ -146,7 +146,7 @@ test("ctl as root: a server's project decides only among the servers of one user
   const own = findProject(process.cwd()) as Project
   const foreign = { ...own, path: '/blog', realPath: '/blog' }
   const addServer = (uid: number, pid: number, project: Project) =>
-    listenAs(uid, `${pid}.sock`, { '/status': serverReport({ pid, projects: [project] }) })
+    listenAs(uid, `${pid}.sock`, { '/status': statusResponse({ pid, projects: [project] }) })
   await addServer(alice, pidA, own)
   await addServer(alice, pidB, foreign)
   t.match(await run('ctl park'), `pid ${pidA})\nexit 0`)

@@ -11,7 +11,7 @@ import { initialView } from '../../../../src/cli/ctl/top-view.js'
 import { isOtherProject } from '../../../../src/cli/project-match.js'
 import { formatTable } from '../../../../src/common/columns.js'
 import type { SocketKind } from '../../../../src/features/admin/socket-path.js'
-import { kidReport, now, serverReport } from '../../../support/fakes/fixed-reports.js'
+import { kidReport, now, statusResponse } from '../../../support/fakes/fixed-reports.js'
 import { describeFailure, refusal, startMockControl } from '../../../support/fakes/mock-control.js'
 import { FakeServer } from '../../../support/fakes/status-page/reports.js'
 import fc from '../../../support/harness/fast-check.js'
@@ -53,7 +53,7 @@ const members = [
 
 function renderTop(data: object): string {
   const screen = { columns: 200, rows: 30, hasColors: false }
-  const all = { report: { ...serverReport(), options: [] }, samples: [], events: [], ...data }
+  const all = { report: statusResponse(), samples: [], events: [], ...data }
   return renderScreen(all, initialView, screen).join('\n')
 }
 
@@ -69,7 +69,9 @@ type Route = [path: string, kind: SocketKind, answer: unknown, print: (answer: n
 /** A valid answer for each route, and everything that commands print from it. */
 const routes: Route[] = [
   ...statusParts.flatMap((part) =>
-    [printStatus, printTop].map((print): Route => ['/status', 'server', serverReport(part), print]),
+    [printStatus, printTop].map(
+      (print): Route => ['/status', 'server', statusResponse(part), print],
+    ),
   ),
   [
     '/status',
@@ -148,15 +150,23 @@ test('control answers: hostile values are rejected, or printed as plain text', a
   t.ok(printedCount > fuzzRuns / 4, `${printedCount} answers were printed`)
 })
 
+test('control answers: a status is invalid without a field that commands rely on', async (t) => {
+  for (const field of ['version', 'projects', 'options', 'crashes', 'findings', 'canary'])
+    t.notOk(
+      isValidResponse({ ...statusResponse(), [field]: undefined }, '/status', 'server'),
+      field,
+    )
+})
+
 test('ControlClient: a malformed response becomes a one-line error', async (t) => {
   const { controlClient: control, replies, path } = await startMockControl(t)
   const invalid = `exit 1: the server at ${path} sent an invalid answer`
   const raw = (text: string) => (response: ServerResponse) => void response.socket?.end(text)
   for (const [reply, expected] of [
     [{}, invalid],
-    [{ ...serverReport(), padding: 'x'.repeat(16_000_000) }, invalid],
+    [{ ...statusResponse(), padding: 'x'.repeat(16_000_000) }, invalid],
     [
-      { ...serverReport(), padding: Array(50_001).fill(0) },
+      { ...statusResponse(), padding: Array(50_001).fill(0) },
       /^exit 3: .* is not a preforkd control/,
     ],
     [refusal('a\x1b[2J\nb'), 'exit 1: a\\x1b[2J\\x0ab'],

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { resolveArgs } from '../../../../src/cli/resolve-args.js'
 import { findProjectOrDirectory } from '../../../../src/features/admin/project.js'
-import { serverReport } from '../../../support/fakes/fixed-reports.js'
+import { statusResponse } from '../../../support/fakes/fixed-reports.js'
 import {
   describeFailure,
   isolateDiscovery,
@@ -24,7 +24,7 @@ function setUp(t: Test) {
   let pid = 5_000_000
   const addServer = (folder: string) => {
     const projects = [findProjectOrDirectory(folder)]
-    const replies = { '/status': serverReport({ name: 'job', pid: ++pid, projects }) }
+    const replies = { '/status': statusResponse({ name: 'job', pid: ++pid, projects }) }
     return startMockControl(t, replies, join(own, `${pid}.sock`))
   }
   const addList = (folder: string) => {

@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { runTop } from '../../../../src/cli/ctl/top.js'
-import { serverReport } from '../../../support/fakes/fixed-reports.js'
+import { statusResponse } from '../../../support/fakes/fixed-reports.js'
 import {
   describeFailure,
   isolateDiscovery,
@@ -21,7 +21,7 @@ async function startTop(t: Test, variables: NodeJS.ProcessEnv) {
   const stdio = replaceStdio(t, true)
   const streams: ServerResponse[] = []
   const replies = {
-    '/status': serverReport(),
+    '/status': statusResponse(),
     '/samples': [{ at: 5, accepted: 0, waiting: 0 }],
     '/events': (response: ServerResponse) => streams.push(response) && response.flushHeaders(),
   }
@@ -87,7 +87,7 @@ test('top: polls every second unless paused, and shows only notable events', asy
     ?.map((text) => text.replace(/ +/g, ' '))
   t.strictSame(eventTexts, ['gone code 1', 'gone signal SIGKILL', 'ready'])
 
-  replies['/status'] = serverReport({ name: 'renamed' })
+  replies['/status'] = statusResponse({ name: 'renamed' })
   take()
   clock.advance(1_000)
   await shown('preforkd renamed  Running')

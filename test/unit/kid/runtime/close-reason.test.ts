@@ -46,6 +46,6 @@ for (const [index, [reason, facts, canPark]] of table.entries()) {
   })
 }
 
-test('closeReasons: keep their order, because other releases count them by position', async (t) => {
+test('closeReasons: keep their order, because the scoreboard counts them by position', async (t) => {
   t.strictSame(closeReasons, [...table.map(([reason]) => reason), 'longWait', 'proxyLimit'])
 })

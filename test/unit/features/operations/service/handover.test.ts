@@ -53,18 +53,6 @@ test('Handover.takeFromEnvironment: returns undefined without the variable', asy
   t.equal(Handover.takeFromEnvironment({}), undefined)
 })
 
-test('upgrade handover: carries the number of cluster workers, which defaults to 0', async (t) => {
-  // Every Node.js process has a descriptor 3. Here it stands for the answer pipe, and is not used.
-  const answerFd = 3
-  const firstKid = 1
-  const workerCount = 4
-  const text = encodeHandover([], answerFd, firstKid, workerCount).env[handoverVariable] as string
-  t.equal(decodeHandover(text).workers, workerCount)
-  const { workers, ...earlier } = JSON.parse(text)
-  t.match({ workers, version: earlier.version }, { workers: workerCount, version: 1 })
-  t.equal(decodeHandover(JSON.stringify(earlier)).workers, 0)
-})
-
 /** Its descriptor has the number of its port. */
 const listenerOn = (port: number, { inherited = false } = {}): Listener => ({
   fd: port,
@@ -76,12 +64,12 @@ const listenerOn = (port: number, { inherited = false } = {}): Listener => ({
 })
 
 /** Makes each descriptor's inode its number, and records what is done to descriptors. */
-function fakeDescriptors(t: Test, pipeFd = -1) {
+function fakeDescriptors(t: Test) {
   const answerPipe = openTestPipe(t)
   setNonBlocking(answerPipe.readFd, true)
   const [closed, closeOnExec] = [[] as number[], new Set<number>()]
   replaceProperties(t, fs, {
-    fstatSync: (fd: number) => ({ ino: fd, isFIFO: () => fd === pipeFd }),
+    fstatSync: (fd: number) => ({ ino: fd }),
   })
   fakeCalls(t, {
     close: (fd) => closed.push(fd),
@@ -117,19 +105,6 @@ test('upgrade handover: listeners round-trip, and their descriptors become close
   t.strictSame(inheritedAddresses(env), [])
   t.throws(() => decodeHandover('{"inodes":["3","5"],"left":[{}]}'), forgedError, 'one differs')
   t.throws(() => decodeHandover('{"inodes":[],"version":2}'), forgedError, 'none is listed')
-})
-
-test('upgrade handover: the oldest format is accepted only if addresses match and a pipe follows', async (t) => {
-  const decode = (...ports: number[]) =>
-    decodeHandover(JSON.stringify(ports.map((port) => listenerOn(port))))
-  const pipeFd = 5
-  fakeDescriptors(t, pipeFd)
-  const left = [3, 4].map((port) => ({ listener: { address: { port } } }))
-  t.hasStrict(decode(3, 4), { left, replyFd: pipeFd, socketFd: undefined })
-  t.throws(() => decode(3, 9), forgedError)
-  t.throws(() => decode(3), forgedError)
-  replaceProperties(t, fs, { fstatSync: () => ({ isFIFO: () => true }) })
-  t.throws(() => decode(), forgedError)
 })
 
 test('Handover.takeFromEnvironment: rejects a later handover version, and reports that to the old parent', async (t) => {

@@ -88,20 +88,14 @@ async function startLocker(args: string[]) {
 
 test("PidFile: respects another process's lock until it exits, and that process sees ours", async (t) => {
   const path = join(t.testdir(), 'p.pid')
-  for (const lockCall of [
-    'lockf(file, LOCK_EX | LOCK_NB)',
-    // A server from before the first release.
-    'flock(file, LOCK_EX | LOCK_NB); file.truncate(); file.write(str(os.getpid())); file.flush()',
-  ]) {
-    writeFileSync(path, ownPidLine)
-    const args = lockerArgs(path, 'r+', lockCall)
-    const end = await startLocker(args)
-    await t.rejects(PidFile.acquire(path), { message: / is locked by a running server/ })
-    await end()
-    const file = await PidFile.acquire(path)
-    t.match(spawnSync('python3', args, { encoding: 'utf8' }).stderr, 'BlockingIOError')
-    file.remove()
-  }
+  writeFileSync(path, ownPidLine)
+  const args = lockerArgs(path, 'r+', 'lockf(file, LOCK_EX | LOCK_NB)')
+  const end = await startLocker(args)
+  await t.rejects(PidFile.acquire(path), { message: / is locked by a running server/ })
+  await end()
+  const file = await PidFile.acquire(path)
+  t.match(spawnSync('python3', args, { encoding: 'utf8' }).stderr, 'BlockingIOError')
+  file.remove()
 })
 
 test('PidFile: a process that can only read it cannot block a server', async (t) => {

@@ -1,13 +1,11 @@
 /** Which addresses count as one client, and the formats that carry client limits. */
 
 import { test } from 'tap'
-import { encodeHandover } from '../../../../../src/features/operations/service/system/handover-format.js'
 import {
   bufferIdOf,
   clientIdOf,
 } from '../../../../../src/features/serving/client-limits/client-id.js'
 import { parseRefusals } from '../../../../../src/features/serving/client-limits/refusals.js'
-import { encodeKidSettings } from '../../../../../src/protocol/kid-settings.js'
 import { countByAddress } from '../../../../../src/system/sockets/client-name.js'
 
 const clients = [
@@ -49,16 +47,6 @@ test('countByAddress: groups by address, most first, and ignores other text', as
     { address: '10.0.0.1', count: 2 },
     { address: '::1', count: 1 },
   ])
-})
-
-test('client limits: only they raise the versions that an earlier release rejects', async (t) => {
-  const versionOf = (text = '') => JSON.parse(text).version
-  const settings = [{}, { maxPerClient: 1 }, { allowFrom: ['unix'] }]
-  t.strictSame(settings.map(encodeKidSettings).map(versionOf), [1, 2, 2])
-  const handovers = [undefined, { lockFd: undefined }].map(
-    (limits) => encodeHandover([], 2, 1, 0, { clientLimits: limits }).env.PREFORKD_BEQUEST,
-  )
-  t.strictSame(handovers.map(versionOf), [1, 2])
 })
 
 test('bufferIdOf: is no id of a client, and fits in the lock file', async (t) => {

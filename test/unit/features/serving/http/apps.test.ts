@@ -70,22 +70,15 @@ t.test('prepareHttp: a handler may use http() from another release', async (t) =
   const service = await prepare({ default: http(app) })
   const prepareWithService = (other: object) =>
     prepare({ default: Object.assign(() => {}, { [Symbol.for('preforkd.http')]: other }) })
-  const { version, ...first } = service
-  t.equal(version, 1)
-  t.equal(await prepareWithService(first), first, 'the first release wrote no version')
   t.equal(
     (await prepareWithService({ ...service, more: 1 })).handler,
     service.handler,
     'unknown extra fields are allowed',
   )
-  const { server: _, ...before } = first
-  for (const [other, releaseAge] of [
-    [{ ...service, version: 2 }, 'a later'],
-    [before, 'an earlier'],
-  ] as const) {
-    await t.rejects(prepareWithService(other), {
+  for (const version of [undefined, 2]) {
+    await t.rejects(prepareWithService({ ...service, version }), {
       name: 'KidError',
-      message: `handler ${path} imports preforkd/http from ${releaseAge} release, which this server cannot use: install the same version as the server`,
+      message: `handler ${path} imports preforkd/http from another release, which this server cannot use: install the same version as the server`,
     })
   }
 })

@@ -100,7 +100,6 @@ test('sticky sessions: a kid that other kids cannot reach logs the reason once',
   const noDirectory = { relay: { token: 'a', group: 0, tempDirs: ['/dev/null'] } }
   const rows: [settings: object, warning: RegExp][] = [
     [noTable, /^sticky sessions do not work: the table of owners could not be created/],
-    [{ relay: undefined, sticky: undefined }, /: the parent is from an earlier release/],
     [noDirectory, /: cannot open a socket for the other kids \(set TMPDIR\).*\/dev\/null/],
   ]
   for (const [settings, warning] of rows) {

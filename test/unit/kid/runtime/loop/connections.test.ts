@@ -1,6 +1,5 @@
 /** How a kid finds, polls, reports, adopts and detaches its connections. */
 
-import type { Socket } from 'node:net'
 import { test } from 'tap'
 import { canPark } from '../../../../../src/kid/runtime/close-reason.js'
 import type { ResponseKind } from '../../../../../src/kid/runtime/contract.js'
@@ -66,9 +65,7 @@ test('detach: frees the slot, and the connection counts until its socket closes'
   const connection = kid.park()
   const { handle, slot, socket, events } = connection
   t.notOk(slot.isDetached)
-  // An older preforkd/http passes a wrapper of the accepted socket.
-  const wrapper = { [Symbol.for('preforkd.accepted')]: socket } as unknown as Socket
-  connection.request('upgrade', { begin: () => handle.detach(wrapper, detached) })
+  connection.request('upgrade', { begin: () => handle.detach(socket, detached) })
   t.strictSame([kid.take(), kid.emptyCount], ['resume 1 1, detach 1 1', 0])
   t.strictSame([kid.takeAfter(), kid.emptyCount], ['', 1], 'a draining kid notices afterwards')
   t.strictSame([slot.isDetached, canPark(slot)], [true, false])

@@ -21,6 +21,8 @@ async function createEnvironment(t: Test, settings = {}, variables: NodeJS.Proce
     PREFORKD_MESSAGES_OUT_FD: '21',
     PREFORKD_KID_SETTINGS: encodeKidSettings({
       serves: { kind: 'app' },
+      given: [],
+      overload: 'graceful',
       firstListenerFd: listener.fd,
       ...settings,
     }),
@@ -51,10 +53,16 @@ test('takeStartupInfo: reads the variables of the protocol, and removes them', a
   t.strictSame(env, { DATABASE_URL: 'kept' })
 })
 
-test('takeStartupInfo: an older parent need not send the index or its features', async (t) => {
-  const missing = { PREFORKD_INDEX: undefined, PREFORKD_FEATURES: undefined }
-  const { env } = await createEnvironment(t, {}, missing)
-  t.hasStrict(takeStartupInfo(env), { index: 6, isUnbounded: false })
+test('takeStartupInfo: a kid refuses the settings of a parent of another version', async (t) => {
+  const { env } = await createEnvironment(t)
+  const settings = JSON.parse(env.PREFORKD_KID_SETTINGS as string)
+  for (const version of [undefined, 1, settings.version - 1, settings.version + 1]) {
+    const PREFORKD_KID_SETTINGS = JSON.stringify({ ...settings, version })
+    t.throws(() => takeStartupInfo({ ...env, PREFORKD_KID_SETTINGS }), {
+      name: 'KidError',
+      message: /^the files of preforkd were replaced by another version: stop the server/,
+    })
+  }
 })
 
 test('takeStartupInfo: slots limit concurrency, except for an app with default options', async (t) => {
