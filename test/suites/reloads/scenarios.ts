@@ -11,9 +11,9 @@ export interface Load extends SiteOptions {
   readonly rate: number
 }
 
-/** Waits for a few more responses than the 10 that make a server count as having traffic. */
-async function waitForTraffic(clients: Clients): Promise<void> {
-  const count = clients.endedCount + 12
+/** By default, waits for a few more responses than the 10 that count as traffic. */
+async function waitForTraffic(clients: Clients, responseCount = 12): Promise<void> {
+  const count = clients.endedCount + responseCount
   await sleep(1_000)
   await waitUntil(() => clients.endedCount >= count, 'traffic', 60_000)
 }
@@ -24,12 +24,14 @@ interface BadRelease {
   readonly timeoutMs: number
   /** Below this many requests per second, it may be deployed. It must never be said to pass. */
   readonly failsFromRate?: number
+  /** How many responses precede the reload. With `--single`, they are the whole baseline. */
+  readonly baselineCount?: number
 }
 
 export const badReleases: Record<string, BadRelease> = {
   'answers 500': { behavior: '500', timeoutMs: 60_000 },
   'answers 502': { behavior: '502', timeoutMs: 60_000 },
-  'fails a third': { behavior: 'third500', timeoutMs: 60_000, failsFromRate: 4 },
+  'fails a third': { behavior: 'third500', timeoutMs: 60_000, failsFromRate: 4, baselineCount: 32 },
   resets: { behavior: 'reset', timeoutMs: 60_000 },
   'cuts its responses': { behavior: 'cut', timeoutMs: 60_000 },
   'sends short bodies': { behavior: 'shortBody', timeoutMs: 1_000 },
@@ -50,7 +52,7 @@ export const badReleases: Record<string, BadRelease> = {
 
 /** `cost` is the number of requests that clients saw fail. */
 export function deployBadReleases(
-  { behavior, timeoutMs }: BadRelease,
+  { behavior, timeoutMs, baselineCount }: BadRelease,
   load: Load,
   count: number,
 ): Promise<(ReloadResult & { cost: number })[]> {
@@ -58,7 +60,7 @@ export function deployBadReleases(
     clients.repeat(load.rate, () => clients.request('/', timeoutMs))
     const results: (ReloadResult & { cost: number })[] = []
     for (let left = count; left > 0; left--) {
-      await waitForTraffic(clients)
+      await waitForTraffic(clients, baselineCount)
       const failedBefore = clients.failedCount
       const result = await deploy(behavior)
       // Failures after the verdict count too.
