@@ -5,7 +5,7 @@ import { existsSync, promises as fs } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, extname, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { promisify } from 'node:util'
+import { inspect, promisify } from 'node:util'
 import type { ParseError } from 'jsonc-parser'
 import pTimeout from 'p-timeout'
 import { decodeText, isMisdecoded } from '../common/decode-text.js'
@@ -185,6 +185,10 @@ async function loadExportedConfig(file: string): Promise<object> {
       `configuration file ${file} must export an object of options, a list of them, or a function that returns one, not ${describeValue(exportedConfig)}`,
     )
   }
+  // Only the values count, because comments may be in any encoding.
+  if (isMisdecoded(inspect(exportedConfig))) {
+    process.emitWarning(`configuration file ${file} has invalid characters: save it as UTF-8`)
+  }
   return exportedConfig
 }
 
@@ -199,13 +203,7 @@ async function readJson(file: string): Promise<unknown> {
   const errors: ParseError[] = []
   const parsed: unknown = parse(text, errors, { allowTrailingComma: true })
   const [error] = errors
-  if (error === undefined) {
-    // Comments may be in any encoding.
-    if (isMisdecoded(JSON.stringify(parsed))) {
-      process.emitWarning(`configuration file ${file} has invalid characters: save it as UTF-8`)
-    }
-    return parsed
-  }
+  if (error === undefined) return parsed
   if (text.includes('\0')) {
     throw new UsageError(`configuration file ${file} has a NUL character: save it as UTF-8`)
   }

@@ -47,12 +47,20 @@ test('JSON configuration: a syntax error names its line', async (t) => {
   await t.rejects(readOptions(cwd), /failed to load: SyntaxError: Comma expected on line 3$/)
 })
 
-test('JSON configuration: a value in Latin-1 gets a warning', async (t) => {
-  const bytes = Buffer.from('{ "handler": "h.js", "env": { "CITY": "Z\u00fcrich" } }', 'latin1')
-  const cwd = t.testdir({ 'preforkd.config.json': bytes })
+test('configuration file: a value in Latin-1 gets a warning, and a comment does not', async (t) => {
+  const options = '{ "name": "a", "handler": "h.js", "env": { "CITY": "Z\u00fcrich" } }'
   const warnings = t.capture(process, 'emitWarning')
-  await readOptions(cwd)
-  t.match(warnings.args(), [[/has invalid characters: save it as UTF-8$/]])
+  for (const [name, text, count] of [
+    ['preforkd.config.json', options, 1],
+    ['preforkd.config.mjs', `export default [${options}]`, 1],
+    ['preforkd.config.json', `// Z\u00fcrich\n${cleanJson}`, 0],
+  ] as const) {
+    const flags = text.endsWith(']') ? ['--only', 'a'] : []
+    await readOptions(t.testdir({ [name]: Buffer.from(text, 'latin1') }), {}, flags)
+    const messages = warnings.args().flat()
+    t.equal(messages.length, count, name)
+    if (count > 0) t.match(messages[0], `${name} has invalid characters: save it as UTF-8`)
+  }
 })
 
 test('JSON configuration: UTF-16 without a byte order mark gets an error that names the file', async (t) => {
