@@ -24,6 +24,11 @@ export function formatDuration(ms: number, style?: 'short' | 'seconds'): string 
   return ms < 999.5 ? `${formatRounded(ms)} ms` : `${formatRounded(ms / unit.ms)} ${unit.name}`
 }
 
+/** Formats a latency percentile, which is null without recent requests. */
+export function formatLatency(milliseconds: number | null): string {
+  return milliseconds === null ? '-' : formatDuration(milliseconds)
+}
+
 /** Formats a timestamp as local time, with the date if it is 12 hours away or more. */
 export function formatTimestamp(at: number, now = Date.now()): string {
   const iso = new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString()

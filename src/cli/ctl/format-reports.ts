@@ -14,6 +14,11 @@ import {
 } from '../../common/format.js'
 import type { KidInspection } from '../../features/admin/inputs.js'
 import type { ListMemberReport } from '../../features/admin/list-report.js'
+import {
+  countServed,
+  getShownState,
+  sumOverProcesses,
+} from '../../features/admin/report/figures.js'
 import { assessHealth } from '../../features/admin/report/health.js'
 import type { MachineReport } from '../../features/admin/report/machine.js'
 import type {
@@ -22,20 +27,15 @@ import type {
   KidWithClients,
   OptionReport,
 } from '../../features/admin/report/report.js'
-import { describeFreeze } from '../../parent/loop/releases.js'
-import type { RequestRecord, RequestRecords } from '../../parent/reporting/feature-stats.js'
-import type { ChannelTraffic } from '../../protocol/messaging.js'
-import { formatCanaryHeadline, formatComparisonTable } from './canary-text.js'
+import { lastRunText, nextRunText } from '../../features/admin/report/schedule-text.js'
 import {
-  countKidsByState,
-  countServed,
-  countWaitingClients,
-  formatLatency,
-  getShownState,
-  newestFirstExplanation,
-} from './format.js'
+  describeStatus,
+  formatChannelTraffic,
+  type StatusLine,
+} from '../../features/admin/report/status-lines.js'
+import type { RequestRecord, RequestRecords } from '../../parent/reporting/feature-stats.js'
+import { formatComparisonTable } from './canary-text.js'
 import { phaseByState } from './member-states.js'
-import { lastRunText, nextRunText, scheduleLines } from './schedule-text.js'
 import type { StatusResponse } from './status-response.js'
 
 /** One event from the /events stream. */
@@ -46,39 +46,30 @@ export interface EventReport {
   readonly [name: string]: unknown
 }
 
-type StatusLine = [label: string, text: string]
-
 /**
  * The output of `ctl status`: a summary for people, and then the details, unless `isBrief`. Scripts
  * find lines by their labels, so those stay.
  */
 export function formatServerStatus(report: StatusResponse, isBrief = false): string {
-  const { name, pid, now, kids, findings } = report
+  const { name, pid, now, canary } = report
   const { phase, title } = assessHealth(report)
   const startedText = `started ${formatDuration(now - report.startedAt, 'short')} ago`
-  const inStates = Object.entries(countKidsByState(report))
-    .filter(([, count]) => count > 0)
-    .map(([state, count]) => `${count} ${state}`)
   const healthLines: StatusLine[] = isBrief
     ? [['health', `${title}; ${startedText}`]]
     : [
         ['phase', `${phase}, ${startedText}`],
         ['health', title],
       ]
-  const limitText = report.programForks
-    ? ' (the app forks, and decides their number)'
-    : ` of at most ${report.maxKids}`
+  const canaryTable = canary
+    ? formatComparisonTable(canary).map((row): StatusLine => ['', row])
+    : []
   const lines: StatusLine[] = [
     ['server', `${name && `${name}, `}${formatServerAddress(report)}, pid ${pid}`],
     ...healthLines,
-    ...findings.map(({ text }): StatusLine => ['trouble', text]),
-    ...scheduleLines(report.schedule, now),
-    ...releaseLines(report.release, Boolean(report.canary)),
-    ...canaryLines(report),
-    ...trafficLines(report),
-    ['kids', `${kids.length}${limitText}: ${inStates.join(', ') || 'none'}`],
-    ['memory', memoryText(report)],
-    ...(isBrief ? pastFailureLines(report) : detailLines(report)),
+    ...describeStatus(report, isBrief).flatMap((line) =>
+      line[0] === 'canary' ? [line, ...canaryTable] : [line],
+    ),
+    ...(isBrief ? [] : hostLines(report)),
   ]
   return lines.map(([label, text]) => `${label.padEnd(12)}${text}\n`).join('')
 }
@@ -88,138 +79,17 @@ function formatServerAddress(report: StatusResponse): string {
   return report.url || (assessHealth(report).phase === 'running' ? 'no clients' : 'no address')
 }
 
-/** The details that even a brief status must not hide. */
-function pastFailureLines(report: StatusResponse): StatusLine[] {
-  const { reloads, crashes, counters } = report
-  return [
-    ...(reloads[0]?.ok === false ? [generationLine(report)] : []),
-    ...(crashes.last === undefined ? [] : crashLines(report)),
-    ...lostLogLines(counters.logDropped),
-  ]
-}
-
-function generationLine(report: StatusResponse): StatusLine {
-  const { now, reloads } = report
-  const [last] = reloads
-  const reloadText =
-    last === undefined
-      ? 'no reload yet'
-      : last.ok
-        ? `last reload at ${formatTimestamp(last.at, now)}`
-        : `the last reload failed at ${formatTimestamp(last.at, now)}: ${last.reason.replace(/^reload failed: /, '')}`
-  const isBesideCanary = report.canary?.old.generation === report.generation
-  const since =
-    report.reloading && !isBesideCanary
-      ? 'is replacing older kids'
-      : `for ${formatDuration(now - report.generationSince, 'short')}`
-  return ['generation', `${report.generation} ${since}; ${reloadText}`]
-}
-
-function detailLines(report: StatusResponse): StatusLine[] {
-  const { counters, now, kids, rates, machine, options } = report
-  const formatPeriodRate = (period: keyof typeof rates) => `${rates[period].accepted}/s`
-  const kills = Object.entries(counters.kills).map(([reason, count]) => `${count} ${reason}`)
-  const overloadSince = report.overloadToldSince
-  const overloadText =
-    overloadSince > 0
-      ? `yes, for ${formatDuration(now - overloadSince, 'short')}`
-      : `no; ${formatDuration(report.overloadedFor, 'short')} in total`
+function hostLines({ rss, load, version, node, options, machine }: StatusResponse): StatusLine[] {
   const lines: StatusLine[] = [
-    generationLine(report),
-    ...eventLoopLines(kids),
-    ['held', pluralize(counters.held, 'connection')],
-    ['waiting', pluralize(countWaitingClients(report), 'connection')],
-    [
-      'overloaded',
-      report.newestFirst ? `${overloadText}; ${newestFirstExplanation}` : overloadText,
-    ],
-    [
-      'accepted',
-      `${counters.accepted}; ${formatPeriodRate(1)} now, ${formatPeriodRate(10)} over 10 s, ${formatPeriodRate(60)} over 60 s`,
-    ],
-    ['lost', `${counters.lost} lost, ${counters.shed} shed, ${counters.cut} cut`],
-    ['abandoned', `${pluralize(counters.gaveUp, 'request')} whose clients gave up`],
-    ...lostLogLines(counters.logDropped),
-    ...crashLines(report),
-    ['killed', kills.join(', ') || 'no kid'],
-    ['parent', `${formatBytes(report.rss, 'short')} resident, ${formatPercent(report.load)} CPU`],
-    ['versions', `preforkd ${report.version}, Node.js ${report.node}`],
+    ['parent', `${formatBytes(rss, 'short')} resident, ${formatPercent(load)} CPU`],
+    ['versions', `preforkd ${version}, Node.js ${node}`],
   ]
   // Only a path is quoted.
   const [, logFile] =
     /^"(.*)"$/.exec(options.find(({ name }) => name === 'logFile')?.value ?? '') ?? []
   if (logFile !== undefined) lines.push(['log file', logFile])
   if (machine !== undefined) lines.push(['machine', formatMachineUsage(machine)])
-  if (report.messages !== undefined)
-    lines.push(['messages', formatChannelTraffic(report.messages, 'kids')])
   return lines
-}
-
-function lostLogLines(count: number): StatusLine[] {
-  if (!(count > 0)) return []
-  return [
-    ['log', `${pluralize(count, 'line')} lost to a full disk, a write error or a slow reader`],
-  ]
-}
-
-function releaseLines(release: StatusResponse['release'], hasCanary: boolean): StatusLine[] {
-  if (release === undefined) return []
-  const { current, previous = 'none', next, rejected, frozen, thawsOnStart } = release
-  const lines: StatusLine[] = [['release', `${current}; previous: ${previous}`]]
-  if (hasCanary) return lines
-  if (rejected) {
-    const consequence = frozen ? describeFreeze(thawsOnStart) : (next ?? current)
-    lines.push(['on disk', `the code on disk was rejected: ${consequence}`])
-  } else if (next !== undefined) lines.push(['on disk', `${next}, which a reload will deploy`])
-  return lines
-}
-
-/**
- * Keep-alive connections say nothing about the load, so requests are shown where they are known.
- */
-function trafficLines({ requests, failedConnections, rates, url }: StatusResponse): StatusLine[] {
-  if (requests === undefined) {
-    if (url === '') return []
-    const trafficLine: StatusLine = [
-      'traffic',
-      `${formatRounded(rates[10].accepted)} connections/s`,
-    ]
-    if (!failedConnections?.total) return [trafficLine]
-    const { share, total } = failedConnections
-    return [
-      trafficLine,
-      ['errors', `${formatRounded(100 * share)}% of connections fail; ${total} in total`],
-    ]
-  }
-  const { perSecond, total, shareOf5xx, errors5xx, p50, p99 } = requests
-  return [
-    ['requests', `${formatRounded(perSecond)}/s; ${total} in total`],
-    ['errors', `${formatRounded(100 * shareOf5xx)}% of responses are 5xx; ${errors5xx} in total`],
-    [
-      'latency',
-      p50 === null ? 'no recent requests' : `p50 ${formatLatency(p50)}, p99 ${formatLatency(p99)}`,
-    ],
-  ]
-}
-
-function sumOverProcesses(report: StatusResponse, figure: 'load' | 'rss'): number {
-  return report.kids.reduce((sum, kid) => sum + kid[figure], report[figure])
-}
-
-/** Memory is first sampled a second after the start. */
-function memoryText(report: StatusResponse): string {
-  if (report.rss === 0) return 'not measured yet'
-  const cpuText = formatPercent(sumOverProcesses(report, 'load'))
-  return `${formatBytes(sumOverProcesses(report, 'rss'), 'short')} resident in parent and kids, ${cpuText} CPU`
-}
-
-function crashLines({ crashes, now }: StatusResponse): StatusLine[] {
-  const { count, last } = crashes
-  if (last === undefined) return [['crashes', 'none']]
-  const { message } = last
-  const error = message ? `: ${message}` : ''
-  const latestText = `latest at ${formatTimestamp(last.at, now)}`
-  return [['crashes', `${count}; ${latestText}, kid ${last.kid} ended ${last.how}${error}`]]
 }
 
 /** The longest error text that `list` shows. `status` shows it in full. */
@@ -232,37 +102,6 @@ function lastCrashText({ crashes, now }: StatusResponse): string {
   const shortError =
     error.length > maxListedErrorLength ? `${error.slice(0, maxListedErrorLength)}...` : error
   return `${formatTimestamp(lastCrash.at, now)} ${shortError}`
-}
-
-/** The most kids that `status` lists. `ctl kids` lists all. */
-const maxEventLoopLines = 8
-
-/** One line per kid, or only for the busiest if there are many. */
-function eventLoopLines(kids: readonly KidReport[]): StatusLine[] {
-  const eventLoops = kids.flatMap(({ number, eventLoop }) =>
-    eventLoop ? { number, ...eventLoop } : [],
-  )
-  if (eventLoops.length > maxEventLoopLines)
-    eventLoops.sort((a, b) => b.utilization - a.utilization)
-  const texts = eventLoops
-    .slice(0, maxEventLoopLines)
-    .map(
-      ({ number, utilization, delay }) =>
-        `kid ${number}: utilization ${formatPercent(utilization)}, delay ${formatDuration(delay)}`,
-    )
-  const omittedCount = eventLoops.length - texts.length
-  if (omittedCount > 0)
-    texts.push(`${omittedCount} more, none busier than these: see preforkd ctl kids`)
-  return texts.map((text, at) => [at === 0 ? 'event loop' : '', text])
-}
-
-function canaryLines({ canary, release, now }: StatusResponse): StatusLine[] {
-  if (!canary) return []
-  const nextReleaseText = release?.next === undefined ? '' : `; ${release.next}`
-  return [
-    ['canary', `${formatCanaryHeadline(canary, now)}${nextReleaseText}`],
-    ...formatComparisonTable(canary).map((line): StatusLine => ['', line]),
-  ]
 }
 
 function formatMachineUsage({ used, missed, cores, loadAverage, memory }: MachineReport): string {
@@ -355,17 +194,6 @@ export function formatStackReport({ stack, call, whyClosed }: StackReport): stri
   return whyClosed === ''
     ? 'not running JavaScript\n'
     : `no stack available, because its inspector did not open: ${whyClosed}\n`
-}
-
-/** `peer` names the other end of the parent's channel. */
-function formatChannelTraffic(
-  { received, sent, waiting, dropped }: ChannelTraffic,
-  peer: string,
-): string {
-  const formatTraffic = ({ messages, bytes }: typeof sent) =>
-    `${messages} (${pluralize(bytes, 'byte')})`
-  const state = `${pluralize(waiting, 'byte')} waiting, ${dropped} lost`
-  return `${formatTraffic(received)} from ${peer}, ${formatTraffic(sent)} to ${peer}, ${state}`
 }
 
 export function listenersText(listeners: StatusResponse['listeners']): string {

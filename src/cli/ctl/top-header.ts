@@ -4,20 +4,23 @@ import { sparklineBarFor } from '../../common/columns.js'
 import {
   formatBytes,
   formatDuration,
+  formatLatency,
   formatPercent,
   formatRounded,
   pluralize,
 } from '../../common/format.js'
-import { assessHealth } from '../../features/admin/report/health.js'
-import type { StatusSample } from '../../features/admin/report/samples.js'
-import { formatCanaryHeadline, formatComparisonTable } from './canary-text.js'
 import {
   countKidsByState,
   countWaitingClients,
-  formatLatency,
-  newestFirstExplanation,
   type ShownState,
-} from './format.js'
+} from '../../features/admin/report/figures.js'
+import { assessHealth } from '../../features/admin/report/health.js'
+import type { StatusSample } from '../../features/admin/report/samples.js'
+import {
+  describeOverloadCause,
+  formatCanaryHeadline,
+} from '../../features/admin/report/status-lines.js'
+import { formatComparisonTable } from './canary-text.js'
 import type { StatusResponse } from './status-response.js'
 import { type TextSpan, type TextStyle, wrapParagraph, wrapSpans } from './top-style.js'
 import type { ViewState } from './top-view.js'
@@ -58,10 +61,7 @@ export function headerLines(
   const waitingCount = countWaitingClients(report)
   const overloadSince = report.overloadToldSince
   const isOverloaded = overloadSince > 0
-  const reason = report.newestFirst
-    ? newestFirstExplanation
-    : 'all kids are busy and connections are waiting'
-  const overloadText = `overloaded for ${formatDuration(now - overloadSince, 'short')}: ${reason}`
+  const overloadText = `overloaded for ${formatDuration(now - overloadSince, 'short')}: ${describeOverloadCause(report)}`
   const health = assessHealth(report)
   const title: TextSpan[] = [
     { text: `preforkd${report.name === '' ? '' : ` ${report.name}`}`, style: 'bold' },

@@ -2,10 +2,10 @@
 
 import { formatTable } from '../../common/columns.js'
 import { formatDuration } from '../../common/format.js'
+import { getShownState } from '../../features/admin/report/figures.js'
 import type { KidReport } from '../../features/admin/report/report.js'
 import type { StatusSample } from '../../features/admin/report/samples.js'
 import type { RequestRecord, RequestRecords } from '../../parent/reporting/feature-stats.js'
-import { getShownState } from './format.js'
 import { type EventReport, formatEventLine, kidColumns } from './format-reports.js'
 import type { StatusResponse } from './status-response.js'
 import { headerLines, stateStyles } from './top-header.js'

@@ -1,7 +1,7 @@
 /** The UI state of `preforkd top`, and how each key changes it. Pure. */
 
+import { countServed, getShownState, type ShownState } from '../../features/admin/report/figures.js'
 import type { KidReport } from '../../features/admin/report/report.js'
-import { countServed, getShownState, type ShownState } from './format.js'
 
 /** When sorted by state, the kids that need attention come first. */
 const statesByUrgency: readonly ShownState[] = [

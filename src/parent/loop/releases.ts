@@ -15,6 +15,7 @@ import { rolloutChangingPool } from '../../core/rollout/rollout-record.js'
 import type { State } from '../../core/state.js'
 import type { KidIdentifiers } from '../kids/spawn/kid-spec.js'
 import { pinRelease, type Release } from '../kids/spawn/release.js'
+import { describeFreeze } from './freeze-text.js'
 
 /** The releases of a server, each identified by its directory with symlinks resolved. */
 export interface ReleaseStatus {
@@ -260,13 +261,6 @@ export class Releases {
     if (entry === undefined) throw new InternalError(`no release for generation ${generation}`)
     return entry
   }
-}
-
-/** What a freeze means for the pool. */
-export function describeFreeze(thawsOnStart: boolean): string {
-  return thawsOnStart
-    ? 'the running kids are kept, and new ones are tried one at a time until one starts'
-    : 'no kids will be started or recycled until a reload succeeds'
 }
 
 /** Whether a new generation could start from this release. */

@@ -1,41 +1,15 @@
 /** The status page in a real browser: changes in the server appear without a page reload. */
 
-import { execFileSync } from 'node:child_process'
-import { type Test, test } from 'tap'
+import { test } from 'tap'
 import { ask } from '../../support/clients/admin.js'
 import { servePage } from '../../support/fakes/status-page/server.js'
-import { skipIfMissing } from '../../support/harness/peers.js'
 import { signal } from '../../support/harness/processes.js'
 import {
   handlerOptions,
   type ServerOptions,
   withServer,
 } from '../../support/harness/test-server.js'
-
-/** Longer than any step takes, even on a busy machine. */
-const timeoutMs = 60_000
-
-interface Locator {
-  waitFor(): Promise<void>
-  count(): Promise<number>
-  click(): Promise<void>
-  focus(): Promise<void>
-  getAttribute(name: string): Promise<string | null>
-}
-
-/** The subset of Playwright's Page that is used here. */
-interface BrowserPage {
-  setDefaultTimeout(milliseconds: number): void
-  goto(url: string): Promise<unknown>
-  locator(selector: string, options?: { hasText: string }): Locator
-  on(event: 'pageerror' | 'load', listener: (payload: unknown) => void): void
-  readonly keyboard: { press(key: string): Promise<void> }
-}
-
-// Imported through a variable, so that type checking works without this large package.
-const playwrightPackage = 'playwright-core' as string
-const playwright = await import(playwrightPackage).catch(() => undefined)
-const skip = skipIfMissing('chromium') || (playwright === undefined && 'needs playwright-core')
+import { skip, takeScreenshot, textWaiter, timeoutMs, withPage } from './browser.js'
 
 const title = 'status page: a browser shows changes in the server as they happen'
 const hostileMarkup = '<img src=x onerror=alert(1)>'
@@ -48,41 +22,6 @@ const options: ServerOptions = {
   name: 'seen',
   logs: [/^kid \d died: 1 connection lost/],
   mayLog: [/^kid \d ended/],
-}
-
-/** Opens the page in a browser, and closes the browser afterwards. */
-async function withPage(
-  t: Test,
-  url: string,
-  use: (page: BrowserPage) => Promise<void>,
-): Promise<void> {
-  const executablePath = execFileSync('sh', ['-c', 'command -v chromium'], { encoding: 'utf8' })
-  const browser = await playwright.chromium.launch({
-    executablePath: executablePath.trim(),
-    // Chromium's sandbox does not work as root.
-    args: process.geteuid?.() === 0 ? ['--no-sandbox'] : [],
-    timeout: timeoutMs,
-  })
-  try {
-    const page: BrowserPage = await browser.newPage()
-    page.setDefaultTimeout(timeoutMs)
-    const pageErrors: string[] = []
-    page.on('pageerror', (error) => pageErrors.push(String(error)))
-    await page.goto(url)
-    await use(page)
-    t.equal(await page.locator('img').count(), 0, 'markup from kids and clients is escaped')
-    t.strictSame(pageErrors, [])
-  } finally {
-    await browser.close()
-  }
-}
-
-/** Returns a function that waits until the element with `id` contains `text`. */
-function textWaiter(t: Test, page: BrowserPage) {
-  return async (id: string, text: string) => {
-    await page.locator(`#${id}`, { hasText: text }).waitFor()
-    t.pass(`${id}: ${text}`)
-  }
 }
 
 if (skip !== false) void test(title, { skip }, async () => {})
@@ -123,15 +62,15 @@ else {
       await signal(holder?.pid as number, 'SIGKILL')
       await waitForText('events', `Kid ${holder?.number} died with 1 connection: ${hostileMarkup}`)
       await waitForText('events', `Kid ${holder?.number} exited on SIGKILL`)
-      await waitForText('troubles', '1 lost connection. 1 crash since startup, at ')
-      t.equal(await page.locator('#troubles li', { hasText: 'crash' }).count(), 1)
-      t.equal(await page.locator('#crashes:visible').count(), 0, 'the crash is reported once')
-      await waitForText('lifecycle', 'came up. The last was kid 3')
+      await waitForText('troubles', '1 lost, 0 shed, 0 cut; last connection lost at ')
+      await waitForText('troubles', `kid ${holder?.number} ended by SIGKILL`)
+      t.equal(await page.locator('.lines li', { hasText: 'crashes' }).count(), 1, 'shown once')
+      await waitForText('lifecycle', 'Kid 3 came up')
       await waitForText('kids', '3idle')
 
       t.comment('a reload')
       await served.server.reload()
-      await waitForText('events', 'Generation 2 is serving')
+      await waitForText('events', 'Reloaded: generation 2 is serving')
       await waitForText('about', 'generation 2')
       t.equal(loads, 0, 'the page was not reloaded')
     })
@@ -178,14 +117,15 @@ else {
       await waitForText('troubles', 'all kids are busy')
       await waitForText('troubles', '21 kids are blocked')
       await waitForText('troubles', '8.3% of responses are server errors')
-      await waitForText('troubles', 'The last reload failed')
+      await waitForText('troubles', 'the last reload failed')
       await waitForText('failed', 'POST /orders/*/pay')
       await waitForText('first', 'Response time, p992.3s')
       await waitForText('states', '21 blocked')
       t.equal(await page.locator('#kids > *').count(), 400)
       // This scene has 120 routine kid events, which must not hide these.
-      await waitForText('events', '3 kids were killed: hangs')
+      await waitForText('events', 'Kid 70 was killed: hangs')
       await waitForText('events', 'The server is ready')
+      await takeScreenshot(page, '400-kids')
 
       t.comment('keys select a kid, and a point in the charts')
       await page.locator('#kids').focus()

@@ -1,6 +1,7 @@
 /** The page's section on a running canary. */
 
-import { formatBytes, formatDuration, formatPercent } from '../../../common/format.js'
+import { formatBytes, formatLatency, formatPercent } from '../../../common/format.js'
+import { formatCanaryHeadline } from '../report/status-lines.js'
 import type { Status } from './data.js'
 import { $, formatNumber, renderTable, setAttribute, setText } from './dom.js'
 
@@ -10,21 +11,17 @@ export function renderCanary({ canary, now }: Status): void {
   if (!canary?.durationMs) return
   const { since, durationMs } = canary
   const elapsedMs = since ? now - since : 0
-  setText(
-    $('canary-title'),
-    `Canary: generation ${canary.new.generation} ${since ? `has run for ${formatDuration(elapsedMs, 'short')}, ${formatDuration(durationMs - elapsedMs, 'short')} left` : 'is starting'}`,
-  )
+  setText($('canary-title'), `Canary: ${formatCanaryHeadline(canary, now)}`)
   setAttribute($('canary-time'), 'value', Math.min(1, elapsedMs / durationMs).toFixed(3))
-  const time = (value: number | null) => (value == null ? '\u2013' : formatDuration(value))
   const row = (name: string, each: typeof canary.new) => [
     `${name}, generation ${each.generation}`,
     each.kids,
     formatNumber(each.requests),
-    each.requests ? formatPercent(each.errorRate, 2) : '\u2013',
+    each.requests ? formatPercent(each.errorRate, 2) : '-',
     each.crashes,
-    time(each.p50),
-    time(each.p99),
-    each.rssPerKid ? formatBytes(each.rssPerKid) : '\u2013',
+    formatLatency(each.p50),
+    formatLatency(each.p99),
+    each.rssPerKid ? formatBytes(each.rssPerKid) : '-',
   ]
   renderTable(
     'releases',

@@ -1,16 +1,10 @@
 /** The page's charts. They share one time range and one cursor. */
 
 import { formatDuration, formatTimestamp } from '../../../common/format.js'
+import { type ChartValues, readChartValues } from '../report/chart-values.js'
 import type { StatusSample } from '../report/samples.js'
-import {
-  findIncreases,
-  hourMs,
-  minuteMs,
-  minuteSamples,
-  recentMs,
-  type Status,
-  samples,
-} from './data.js'
+import { recentMs } from '../report/status-lines.js'
+import { findIncreases, hourMs, minuteMs, minuteSamples, type Status, samples } from './data.js'
 import {
   $,
   type Column,
@@ -29,6 +23,8 @@ type Point = readonly [time: number, value: number]
 interface Series {
   readonly title: string
   readonly points: readonly Point[]
+  /** The highest second of each point, which may be the average of a minute. */
+  readonly peaks: readonly Point[]
   readonly minScale: number
 }
 
@@ -51,56 +47,40 @@ let chartRangeMs = recentMs
 let cursorAgoMs: number | undefined
 let lastFrame: Frame | undefined
 
-function buildSeries(isHttp: boolean): Series[] {
-  const shown = isDayView ? minuteSamples : samples
-  const rate = shown.slice(1).map((each, at): Point => {
-    const previous = shown[at] as StatusSample
-    return [
-      each.at,
-      (each.accepted - previous.accepted) / Math.max(0.5, (each.at - previous.at) / 1000),
-    ]
-  })
-  const serverPoints = (name: 'kidsLoad' | 'missed' | 'waiting' | 'held') =>
-    shown.map((each): Point => [each.at, each[name]])
-  const requestPoints = (name: 'perSecond' | 'p99' | 'shareOf5xx', unit = 1) =>
-    shown.flatMap(({ at, requests }): Point[] => {
-      const value = requests?.[name]
-      return value == null ? [] : [[at, value * unit]]
+/** The day's samples end with the seconds of the minute that is not complete yet. */
+function listShownSamples(): readonly StatusSample[] {
+  if (!isDayView) return samples
+  return [...minuteSamples, ...samples.filter(({ at }) => at > (minuteSamples.at(-1)?.at ?? 0))]
+}
+
+function buildSeries(shown: readonly StatusSample[], isHttp: boolean): Series[] {
+  const values = shown.map((each, at) => readChartValues(each, shown[at - 1]))
+  const peaks = shown.map((each, at) => each.peaks ?? values[at])
+  const toPoints = (all: readonly (ChartValues | undefined)[], name: keyof ChartValues) =>
+    shown.flatMap(({ at }, i): Point[] => {
+      const value = all[i]?.[name]
+      return value === undefined ? [] : [[at, value]]
     })
   // `minScale` keeps a handful of connections from looking like a spike.
-  const [first, second] = isHttp
-    ? [
-        { title: 'Requests per second', points: requestPoints('perSecond'), minScale: 10 },
-        { title: 'Response time, p99, in ms', points: requestPoints('p99'), minScale: 10 },
-      ]
-    : [
-        { title: 'Connections per second', points: rate, minScale: 10 },
-        { title: 'CPU used by kids, in cores', points: serverPoints('kidsLoad'), minScale: 1 },
-      ]
-  // These are shown only if they reached their threshold.
-  const optional = [
-    {
-      title: 'Errors (5xx), in %',
-      points: requestPoints('shareOf5xx', 100),
-      minScale: 10,
-      threshold: 1,
-    },
-    {
-      title: 'CPU shortage, in cores',
-      points: serverPoints('missed'),
-      minScale: 1,
-      threshold: 0.2,
-    },
-  ]
-  const triggered = optional.filter(({ points, threshold }) =>
-    points.some(([, value]) => value >= threshold),
-  )
+  const series = (title: string, name: keyof ChartValues, minScale = 10): Series => ({
+    title,
+    points: toPoints(values, name),
+    peaks: toPoints(peaks, name),
+    minScale,
+  })
+  const ifReached = (threshold: number, each: Series) =>
+    each.peaks.some(([, value]) => value >= threshold) ? [each] : []
   return [
-    first,
-    { title: 'Waiting', points: serverPoints('waiting'), minScale: 10 },
-    { title: 'Open connections', points: serverPoints('held'), minScale: 10 },
-    second,
-    ...triggered,
+    isHttp
+      ? series('Requests per second', 'requestsPerSecond')
+      : series('Connections per second', 'connectionsPerSecond'),
+    series('Waiting', 'waiting'),
+    series('Open connections', 'held'),
+    isHttp
+      ? series('Response time, p99, in ms', 'p99')
+      : series('CPU used by kids, in cores', 'kidsLoad', 1),
+    ...ifReached(1, series('Errors (5xx), in %', 'percentOf5xx')),
+    ...ifReached(0.2, series('CPU shortage, in cores', 'missed', 1)),
   ]
 }
 
@@ -121,7 +101,8 @@ export function renderCharts({ now, startedAt, requests }: Status): void {
   // Samples come once a second or once a minute; this allows for late ones.
   const maxGapMs = isDayView ? 2.5 * minuteMs : 15_000
   const overloads = recentOverloads(now).filter(([, to = now]) => to > now - chartRangeMs)
-  const series = buildSeries(requests !== undefined)
+  const shown = listShownSamples()
+  const series = buildSeries(shown, requests !== undefined)
   const figure = () =>
     el(
       'figure',
@@ -134,7 +115,7 @@ export function renderCharts({ now, startedAt, requests }: Status): void {
         svg('svg', { viewBox: '0 0 600 100', preserveAspectRatio: 'none' }),
       ),
     )
-  const losses = findIncreases(isDayView ? minuteSamples : samples, 'lost')
+  const losses = findIncreases(shown, 'lost')
   lastFrame = { now, series, maxGapMs, overloads, losses }
   for (const [chart, each] of pairChildren($('charts'), series, figure))
     renderChart(chart, each, lastFrame)
@@ -187,9 +168,9 @@ function renderChart(
 function renderPeakTable({ now, series }: Frame): void {
   const [step, unit] = isDayView ? [hourMs, 'h'] : [minuteMs, 'min']
   const rows = Array.from({ length: chartRangeMs / step }, (_, ago) => {
-    const peak = ({ points }: Series) =>
+    const peak = ({ peaks }: Series) =>
       Math.max(
-        ...points
+        ...peaks
           .filter(([time]) => now - time >= ago * step && now - time < (ago + 1) * step)
           .map(([, value]) => value),
       )

@@ -1,26 +1,19 @@
 /** Fetches the server's reports, and keeps its samples for the page. */
 
-import type { KidReport, OptionReport, oldestConnections, ServerReport } from '../report/report.js'
+import type { ShownKid, ShownReport } from '../report/redact.js'
+import type { OptionReport, oldestConnections } from '../report/report.js'
 import type { StatusSample } from '../report/samples.js'
+import { recentMs } from '../report/status-lines.js'
 
 export const minuteMs = 60_000
-export const recentMs = 10 * minuteMs
 export const hourMs = 60 * minuteMs
 
 export const sum = (numbers: readonly number[]) => numbers.reduce((all, each) => all + each, 0)
 
-/** Without `statusFull`, the server leaves these fields out. */
-type Redacted<Report, Field extends keyof Report> = Omit<Report, Field> &
-  Partial<Pick<Report, Field>>
+/** Without `statusFull`, the server leaves out the options and the labels. */
+export type Status = ShownReport & { readonly options?: readonly OptionReport[] }
 
-export type Kid = Redacted<KidReport, 'pid' | 'label'>
-
-export type Status = Redacted<
-  Omit<ServerReport, 'kids'>,
-  'pid' | 'version' | 'node' | 'url' | 'projects'
-> & { readonly kids: readonly Kid[]; readonly options?: readonly OptionReport[] }
-
-type Connections = Redacted<ReturnType<typeof oldestConnections>[number], 'label'>[]
+type Connections = ReturnType<typeof oldestConnections>
 
 /** The sampled counters of connections that were not served. */
 export type Counter = 'lost' | 'shed' | 'gaveUp'
@@ -31,7 +24,7 @@ export let samples: readonly StatusSample[] = []
 /** One sample per minute for the last 24 hours; fetched only for that view. */
 export let minuteSamples: readonly StatusSample[] = []
 
-/** Detects an upgrade: the new parent starts its counters from zero. */
+/** Detects a restart or an upgrade: the new parent starts its counters from zero. */
 let startedAt: number | undefined
 
 async function fetchJson<Body>(path: string): Promise<Body> {
@@ -44,13 +37,13 @@ async function fetchJson<Body>(path: string): Promise<Body> {
 export async function fetchReports(
   withMinutes: boolean,
 ): Promise<{ status: Status; connections: Connections }> {
-  const [status, newSamples, connections] = await Promise.all([
-    fetchJson<Status>('status'),
+  const status = await fetchJson<Status>('status')
+  if (status.startedAt !== startedAt) samples = minuteSamples = []
+  startedAt = status.startedAt
+  const [newSamples, connections] = await Promise.all([
     fetchJson<StatusSample[]>(`samples?after=${samples.at(-1)?.at ?? 0}`),
     fetchJson<Connections>('connections'),
   ])
-  if (status.startedAt !== startedAt) samples = minuteSamples = []
-  startedAt = status.startedAt
   samples = [...samples, ...newSamples].filter(({ at }) => at > status.now - recentMs)
   if (withMinutes)
     minuteSamples = [
@@ -67,20 +60,12 @@ export function findIncreases(series: readonly StatusSample[], name: Counter): S
   return series.filter((each, at) => each[name] > (series[at - 1] ?? each)[name])
 }
 
-export const recentIncrease = (name: Counter) =>
-  (samples.at(-1)?.[name] ?? 0) - (samples[0]?.[name] ?? 0)
-
-/** Returns the time at which a sampled counter last increased. */
-export const lastIncreaseAt = (name: Counter) => findIncreases(samples, name).at(-1)?.at ?? 0
-
-export const countWaiting = ({ listeners, kids }: Status) =>
-  sum([...listeners, ...kids].map(({ waiting }) => waiting))
+/** A young server's first sample may already count something, so its baseline is zero. */
+export const recentIncrease = ({ counters, now, startedAt }: Status, name: Counter) =>
+  counters[name] - (now - startedAt < recentMs ? 0 : (samples[0] ?? counters)[name])
 
 /** The server's own diagnoses on one subject, such as memory. */
 export const findingsAbout = ({ findings }: Status, subject: Status['findings'][number]['about']) =>
   findings.filter(({ about }) => about === subject)
 
-export const isOverloaded = (status: Status) =>
-  status.phase === 'running' && status.overloadToldSince > 0
-
-export const hasSlotLimit = (kid: Kid) => kid.hasSlotLimit !== false
+export const hasSlotLimit = (kid: ShownKid) => kid.hasSlotLimit !== false

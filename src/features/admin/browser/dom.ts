@@ -1,6 +1,7 @@
 /** Updates the page's elements in place, which keeps the layout and the user's selection. */
 
 import { formatRounded } from '../../../common/format.js'
+import type { StatusLine } from '../report/status-lines.js'
 
 export type Cell = string | number | undefined
 
@@ -56,6 +57,15 @@ export function pairChildren<Item>(
   while (parent.children.length > items.length) parent.lastElementChild?.remove()
   while (parent.children.length < items.length) parent.append(createChild())
   return items.map((item, at) => [parent.children[at] as HTMLElement, item])
+}
+
+/** Shows lines as `preforkd status` prints them. */
+export function renderLines(id: string, lines: readonly StatusLine[]): void {
+  const createItem = () => el('li', {}, el('span'), el('span'))
+  for (const [item, [label, text, notice = '']] of pairChildren($(id), lines, createItem)) {
+    item.className = notice
+    setTexts(item.children, [label, text])
+  }
 }
 
 /** Content inside a closed <details> is not rendered. */

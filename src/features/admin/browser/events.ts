@@ -4,7 +4,8 @@
 
 import { formatTimestamp, pluralize } from '../../../common/format.js'
 import type { PreforkerEvents } from '../../../parent/reporting/events.js'
-import { hourMs, minuteMs, recentMs } from './data.js'
+import { formatReloadCause } from '../report/status-lines.js'
+import { hourMs } from './data.js'
 import { $, el, isCollapsed, pairChildren, setTexts } from './dom.js'
 
 type EventKind =
@@ -27,6 +28,7 @@ interface StreamEvent {
   readonly at: number
   readonly kid?: number
   readonly on?: boolean
+  readonly isRollback?: boolean
 }
 
 interface EventText {
@@ -39,13 +41,11 @@ interface EventRow {
   readonly at: number
   readonly text: string
   readonly kind: string
-  readonly kid: number | undefined
-  readonly times: number
+  readonly isShedding: boolean
 }
 
 export type Overload = [start: number, end?: number]
 let overloads: Overload[] = []
-let killTimes: number[] = []
 
 /** The overloads of the last 24 hours. Forgets older ones. */
 export function recentOverloads(now: number): readonly Overload[] {
@@ -53,20 +53,15 @@ export function recentOverloads(now: number): readonly Overload[] {
   return overloads
 }
 
-/** When kids were killed during the last 10 minutes. Forgets older kills. */
-export function recentKillTimes(now: number): readonly number[] {
-  killTimes = killTimes.filter((at) => at > now - recentMs)
-  return killTimes
-}
-
-export const failureCause = (reason: string) => reason.replace(/^reload failed: /, '')
-
 /** Kids that the parent has killed, until they have exited. */
 const killed = new Set<number>()
 
+/** The total of the latest run of `shed` events. */
+let shedding = { count: 0, since: 0 }
+
 /** Describes each kind of event. The text follows the kid's number, if the event has one. */
 const eventFormatters: {
-  [Kind in EventKind]: (event: PreforkerEvents[Kind][number]) => EventText
+  [Kind in EventKind]: (event: PreforkerEvents[Kind][number] & StreamEvent) => EventText
 } = {
   ready: () => ({ text: 'The server is ready' }),
   spawn: () => ({ text: 'started', isRoutine: true }),
@@ -90,46 +85,51 @@ const eventFormatters: {
   },
   overload: (e) => (e.on ? { text: 'Overload began', kind: 'bad' } : { text: 'Overload ended' }),
   lost: (e) => ({
-    text: `died with ${pluralize(e.lost, 'connection')}${e.idle ? `, ${e.idle} of them idle` : ''}${e.label ? `: ${e.label}` : ''}`,
+    text: `died with ${pluralize(e.lost, 'connection')}${e.idle ? `, ${e.idle} of them idle` : ''}${e.unanswered ? `, and maybe ${e.unanswered} more` : ''}${e.label ? `: ${e.label}` : ''}`,
     kind: 'bad',
   }),
-  shed: (e) => ({ text: `${pluralize(e.count, 'connection')} shed`, kind: 'warn' }),
-  reload: (e) => ({ text: `Generation ${e.generation} is serving` }),
+  shed: (e) => {
+    // Shedding sends an event each second, which would push all others out of the list.
+    if (eventRows.events[0]?.isShedding) eventRows.events.shift()
+    else shedding = { count: 0, since: e.at }
+    shedding.count += e.count
+    const since = shedding.since === e.at ? '' : ` since ${formatTimestamp(shedding.since)}`
+    return { text: `${pluralize(shedding.count, 'connection')} shed${since}`, kind: 'warn' }
+  },
+  reload: (e) => ({
+    text: e.isRollback
+      ? `Rolled back: generation ${e.generation} runs the earlier release`
+      : `Reloaded: generation ${e.generation} is serving`,
+  }),
   reloadFailed: (e) => ({
-    text: `A reload failed${e.reason ? `: ${failureCause(e.reason)}` : ''}`,
-    kind: 'bad',
+    text: `A reload ${e.isCanceled ? 'was canceled' : 'failed'}${formatReloadCause(e.reason)}`,
+    kind: e.isCanceled ? '' : 'bad',
   }),
   stop: () => ({ text: 'The server has stopped' }),
 }
 
+const maxRows = 200
+
+/** Newest first. */
 const eventRows: Record<'events' | 'lifecycle', EventRow[]> = { events: [], lifecycle: [] }
-let lastId = 0
 
 function onEvent(message: MessageEvent<string>): void {
   const event: StreamEvent = JSON.parse(message.data)
-  if (event.id <= lastId) return
-  lastId = event.id
   const { text, kind = '', isRoutine = false } = eventFormatters[event.kind](event as never)
   const list = isRoutine ? 'lifecycle' : 'events'
-  // Identical events within a minute are merged into one line.
-  const same = eventRows[list]
-    .slice(0, 8)
-    .find((row) => row.text === text && event.at - row.at < minuteMs)
-  const row = { at: event.at, text, kind, kid: event.kid, times: (same?.times ?? 0) + 1 }
-  eventRows[list] = [row, ...eventRows[list].filter((each) => each !== same)].slice(0, 200)
-  if (kind === 'bad' && event.kind === 'kill') killTimes.push(event.at)
+  const row = {
+    at: event.at,
+    text: event.kid === undefined ? text : `Kid ${event.kid} ${text}`,
+    kind,
+    isShedding: event.kind === 'shed',
+  }
+  // An overload is reported only once it has lasted, but with the time at which it began.
+  eventRows[list] = [row, ...eventRows[list]].sort((a, b) => b.at - a.at).slice(0, maxRows)
   if (event.kind === 'overload') {
     const last = overloads.at(-1)
     if (event.on) overloads.push([event.at])
     else if (last !== undefined) last[1] = event.at
   }
-}
-
-function formatEventRow({ text, kid, times }: EventRow): string {
-  if (kid === undefined) return times === 1 ? text : `${text}, ${times} times`
-  return times === 1
-    ? `Kid ${kid} ${text}`
-    : `${times} kids ${text.replace(/^was /, 'were ')}. The last was kid ${kid}`
 }
 
 export function renderEvents(): void {
@@ -140,22 +140,30 @@ export function renderEvents(): void {
     )) {
       item.className = row.kind || 'usual'
       const icon = { bad: '\u2715', warn: '!' }[row.kind]
-      setTexts(item.children, [formatTimestamp(row.at, Date.now()), icon, formatEventRow(row)])
+      setTexts(item.children, [formatTimestamp(row.at, Date.now()), icon, row.text])
     }
   }
 }
 
-/** Calls `onChange` after each event. */
-export function subscribeToEvents(onChange: () => void): void {
-  const source = new EventSource(`events?after=${lastId}`)
+let subscription: { readonly source: EventSource; readonly startedAt: number } | undefined
+
+/**
+ * Follows the events of the parent that started at `startedAt`, and forgets those of any other.
+ * Calls `onChange` after each event.
+ */
+export function followEvents(startedAt: number, onChange: () => void): void {
+  // EventSource reconnects by itself, except after an HTTP error.
+  const isClosed = subscription?.source.readyState === EventSource.CLOSED
+  if (subscription?.startedAt === startedAt && !isClosed) return
+  subscription?.source.close()
+  eventRows.events = []
+  eventRows.lifecycle = []
+  overloads = []
+  killed.clear()
+  subscription = { source: new EventSource('events?after=0'), startedAt }
   for (const kind of Object.keys(eventFormatters))
-    source.addEventListener(kind, (message) => {
+    subscription.source.addEventListener(kind, (message) => {
       onEvent(message)
       onChange()
     })
-  // EventSource reconnects by itself, except after an HTTP error.
-  source.onerror = () => {
-    if (source.readyState === EventSource.CLOSED)
-      setTimeout(() => subscribeToEvents(onChange), 2000)
-  }
 }

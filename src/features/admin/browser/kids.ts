@@ -1,8 +1,10 @@
 /** The page's section on kids. */
 
 import { formatBytes, formatDuration, formatPercent, pluralize } from '../../../common/format.js'
-import { describeCrashes, hasRecentCrash } from './alerts.js'
-import { hasSlotLimit, type Kid, type Status } from './data.js'
+import { countServed } from '../report/figures.js'
+import type { ShownKid } from '../report/redact.js'
+import { describePoolSize } from '../report/status-lines.js'
+import { hasSlotLimit, type Status } from './data.js'
 import {
   $,
   el,
@@ -15,7 +17,7 @@ import {
 } from './dom.js'
 
 /** The state to display. `ordered` and `late` usually last milliseconds, so they count as busy. */
-function displayState({ state, held, blockedSince }: Kid): keyof typeof stateLabels {
+function displayState({ state, held, blockedSince }: ShownKid): keyof typeof stateLabels {
   if (state === 'pending' || state === 'leaving' || state === 'killed') return state
   if (blockedSince) return 'blocked'
   return state !== 'idle' ? 'busy' : held > 0 ? 'part' : 'idle'
@@ -31,26 +33,24 @@ const stateLabels = {
   leaving: 'leaving',
 }
 
-const formatHeld = (kid: Kid) => (hasSlotLimit(kid) ? `${kid.held}/${kid.slots}` : `${kid.held}`)
+const formatHeld = (kid: ShownKid) =>
+  hasSlotLimit(kid) ? `${kid.held}/${kid.slots}` : `${kid.held}`
 
-const stateLabel = (kid: Kid) => stateLabels[displayState(kid)]
+const stateLabel = (kid: ShownKid) => stateLabels[displayState(kid)]
 
 /** Returns [utilization, delay]. Only preforkd's own kids report them. */
-const eventLoopParts = ({ eventLoop }: Kid) =>
+const eventLoopParts = ({ eventLoop }: ShownKid) =>
   eventLoop
     ? [formatPercent(eventLoop.utilization), formatDuration(eventLoop.delay).replace(' ', '\u00A0')]
     : ['', '']
 
-const describeEventLoop = (kid: Kid) =>
+const describeEventLoop = (kid: ShownKid) =>
   kid.eventLoop ? `event loop ${eventLoopParts(kid).join(', delay ')}` : ''
 
-/** A keep-alive connection may never complete, so requests are counted where possible. */
-const countServed = (kid: Kid) => kid.requests?.total ?? kid.served
-
-const formatKidRate = ({ requests }: Kid) =>
+const formatKidRate = ({ requests }: ShownKid) =>
   requests && `${formatNumber(requests.perSecond)} requests/s`
 
-const describeKid = (kid: Kid) =>
+const describeKid = (kid: ShownKid) =>
   [
     formatKidRate(kid),
     kid.slots > 1 &&
@@ -66,7 +66,7 @@ const describeKid = (kid: Kid) =>
 /** Kid numbers for the detail line. The hovered kid takes precedence over the selected one. */
 let selectedKid: number | undefined
 let hoveredKid: number | undefined
-let kids: Kid[] = []
+let kids: ShownKid[] = []
 
 /** Up to this many kids get a detailed card. */
 const maxDetailedKids = 8
@@ -74,16 +74,14 @@ const maxDetailedKids = 8
 export function renderKids(status: Status): void {
   // A replacement takes the position of the kid that it replaces; draining kids move to the end.
   const newest = new Map(status.kids.map((kid) => [kid.index, kid]))
-  const isNewest = (kid: Kid) => newest.get(kid.index) === kid
+  const isNewest = (kid: ShownKid) => newest.get(kid.index) === kid
   kids = [...status.kids].sort(
     (one, other) => Number(isNewest(other)) - Number(isNewest(one)) || one.index - other.index,
   )
   renderStateCounts()
   renderTiles(status)
   renderKidDetails(status.now)
-  setText($('crashes'), describeCrashes(status))
-  // A recent crash is in the banner.
-  $('crashes').hidden = !status.crashes.last || hasRecentCrash(status)
+  setText($('pool'), describePoolSize(status))
   renderKidTable(status)
 }
 

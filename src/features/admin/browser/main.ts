@@ -1,47 +1,39 @@
 /** The status page's script, which the build inlines into page.html. It polls, and renders. */
 
 import { formatDuration, formatTimestamp } from '../../../common/format.js'
-import { collectAlerts, renderBanner } from './alerts.js'
+import { describeStatus } from '../report/status-lines.js'
+import { renderBanner } from './banner.js'
 import { renderCanary } from './canary.js'
 import { isDayView, listenForChartInput, renderCharts } from './charts.js'
 import { fetchReports, type Status } from './data.js'
-import { $, type Column, formatNumber, renderTable, setText } from './dom.js'
-import { renderEvents, subscribeToEvents } from './events.js'
+import { $, type Column, renderLines, renderTable, setText } from './dom.js'
+import { followEvents, renderEvents } from './events.js'
 import { listenForKidSelection, renderKids } from './kids.js'
 import { renderRequests } from './requests.js'
 import { renderStats } from './stats.js'
 
+/** The lines of `preforkd status` that neither the banner nor a figure shows. */
+const factLabels = ['copies', 'release', 'generation', 'crashes', 'killed', 'messages']
+
 function renderStatus(status: Status): void {
-  const alerts = collectAlerts(status)
-  const text = status.health.title
-  const kind = alerts.some((each) => each.kind === 'bad')
-    ? 'bad'
-    : alerts.length > 0 || status.health.kind !== 'good'
-      ? 'warn'
-      : ''
-  renderBanner(kind, text, alerts)
-  document.title = `${{ bad: '\u2715 ', warn: '! ', '': '' }[kind]}${status.name || 'preforkd'}: ${text.split(':')[0]?.toLowerCase()}`
+  const lines = describeStatus(status)
+  renderBanner(status.name, status.health, lines)
+  renderLines(
+    'facts',
+    lines.filter(([label, , notice]) => !notice && factLabels.includes(label)),
+  )
   const parts = [
     status.name && `server ${status.name}`,
     status.url ?? 'address hidden without statusFull',
     status.url !== '' && `overload mode ${status.overloadMode}`,
     `up for ${formatDuration(status.now - status.startedAt, 'short')}`,
-    `generation ${status.generation} for ${formatDuration(status.now - status.generationSince, 'short')}`,
+    `generation ${status.generation}`,
     status.pid && `pid ${status.pid}`,
     status.version && `preforkd ${status.version}, Node.js ${status.node}`,
   ]
   setText($('about'), parts.filter(Boolean).join(' \u00B7 '))
   renderStats(status)
   renderKids(status)
-  if (status.messages) {
-    const { received, sent, waiting, dropped } = status.messages
-    const formatTraffic = ({ messages, bytes }: typeof sent) =>
-      `${formatNumber(messages)} (${formatNumber(bytes)} bytes)`
-    setText(
-      $('messages'),
-      `Messages: ${formatTraffic(received)} from kids, ${formatTraffic(sent)} to kids, ${formatNumber(waiting)} bytes waiting, ${formatNumber(dropped)} lost`,
-    )
-  }
   const options = status.options ?? []
   const hasOrigin = options.some((each) => Boolean(each.origin))
   const columns: Column[] = [['Option', 't'], ['Value']]
@@ -65,6 +57,7 @@ async function poll(): Promise<void> {
   try {
     if (!document.hidden) {
       const { status, connections } = await fetchReports(isDayView)
+      followEvents(status.startedAt, pollSoon)
       renderStatus(status)
       renderCharts(status)
       renderTable(
@@ -84,13 +77,9 @@ async function poll(): Promise<void> {
       lastResponseAt = Date.now()
     }
   } catch {
-    renderBanner('bad stale', 'No response', [
-      {
-        kind: 'bad',
-        text: `The server has not responded since ${formatTimestamp(lastResponseAt)}. The data below is from that time.`,
-      },
-    ])
-    document.title = '\u2715 No response'
+    const text = `The server has not responded since ${formatTimestamp(lastResponseAt)}. The data below is from that time.`
+    renderBanner('', { kind: 'bad', title: 'No response' }, [['trouble', text, 'bad']])
+    $('head').classList.add('stale')
   }
   pollTimer = setTimeout(poll, isPollUrgent ? 100 : 1000)
 }
@@ -109,4 +98,3 @@ for (const each of document.querySelectorAll('details')) each.addEventListener('
 listenForKidSelection()
 listenForChartInput(pollSoon)
 void poll()
-subscribeToEvents(pollSoon)

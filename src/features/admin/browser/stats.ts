@@ -1,12 +1,12 @@
 /** The figures at the top of the page. */
 
 import { formatBytes, formatDuration, formatPercent, pluralize } from '../../../common/format.js'
+import { countWaitingClients, sumOverProcesses } from '../report/figures.js'
+import { isKidUp } from '../report/health.js'
 import {
   type Counter,
-  countWaiting,
   findingsAbout,
   hasSlotLimit,
-  isOverloaded,
   recentIncrease,
   type Status,
   samples,
@@ -42,16 +42,16 @@ function renderStatList(id: string, stats: readonly Stat[]): void {
 
 function buildStats(status: Status): [main: Stat[], others: Stat[]] {
   const { counters, kids, rates } = status
-  const peakNote = (name: 'waiting' | 'held') =>
-    `10 min peak: ${formatNumber(Math.max(0, ...samples.map((each) => each[name])))}`
-  const activeKids = kids.filter(({ state }) => state !== 'leaving' && state !== 'killed')
+  const peakNote = (name: 'waiting' | 'held', current: number) =>
+    `10 min peak: ${formatNumber(Math.max(current, ...samples.map((each) => each[name])))}`
+  const activeKids = kids.filter(isKidUp)
   const usedSlots = sum(activeKids.map(({ held }) => held))
   const lossStat = (title: string, name: Counter, unit = ''): Stat => [
     title,
-    formatNumber(recentIncrease(name)),
+    formatNumber(recentIncrease(status, name)),
     unit,
     counters[name] > 0 ? `${formatNumber(counters[name])} since startup` : 'none since startup',
-    recentIncrease(name) > 0 ? 'warn' : '',
+    recentIncrease(status, name) > 0 ? 'warn' : '',
   ]
   const accepted: Stat = [
     'Connections',
@@ -61,38 +61,38 @@ function buildStats(status: Status): [main: Stat[], others: Stat[]] {
   ]
   const waiting: Stat = [
     'Waiting',
-    formatNumber(countWaiting(status)),
+    formatNumber(countWaitingClients(status)),
     '',
-    peakNote('waiting'),
-    isOverloaded(status) && status.overloadedSince !== 0 ? 'bad' : '',
+    peakNote('waiting', countWaitingClients(status)),
+    status.overloadToldSince > 0 && status.overloadedSince > 0 ? 'bad' : '',
   ]
-  const [slotsTitle, slotsUnit] = activeKids.every(hasSlotLimit)
+  const [slotsTitle, slotsUnit] = activeKids.some(hasSlotLimit)
     ? ['Slots in use', `of ${formatNumber(sum(activeKids.map((kid) => kid.slots)))}`]
     : ['Being served', 'now']
   const slots: Stat = [
     slotsTitle,
     formatNumber(usedSlots),
     slotsUnit,
-    `${pluralize(activeKids.length, 'kid')}, ${status.programForks ? 'set by the app' : `at most ${status.maxKids}`}`,
+    `in ${pluralize(activeKids.length, 'kid')}`,
   ]
   const idle = sum(kids.map(({ parked }) => parked))
   const held: Stat = [
     'Open connections',
     formatNumber(counters.held),
     idle > 0 ? `(${formatNumber(idle)} idle)` : '',
-    peakNote('held'),
+    peakNote('held', counters.held),
   ]
   const [lost, shed] = [lossStat('Lost in 10 min', 'lost'), lossStat('Shed in 10 min', 'shed')]
   const { memory, cores, missed = 0, loadAverage } = status.machine ?? {}
   const used: Stat = [
     'Memory',
-    ...splitUnit(formatBytes(status.rss + sum(kids.map(({ rss }) => rss)))),
+    ...splitUnit(formatBytes(sumOverProcesses(status, 'rss'))),
     memory
       ? `${formatBytes(memory.limit - memory.used, 'short')} of ${formatBytes(memory.limit, 'short')} free`
       : 'parent and kids',
     findingsAbout(status, 'memory')[0]?.kind,
   ]
-  const inUse = (status.load + sum(kids.map((kid) => kid.load))).toFixed(1)
+  const inUse = sumOverProcesses(status, 'load').toFixed(1)
   const load: Stat = [
     'CPU',
     inUse,
@@ -112,7 +112,7 @@ function buildStats(status: Status): [main: Stat[], others: Stat[]] {
     value == null
       ? [title, '\u2013', '', 'no recent requests']
       : [title, ...splitUnit(formatDuration(value)), note]
-  const { total, perSecond: rate, p50, p99, shareOf5xx: failed } = requests
+  const { total, perSecond: rate, p50, p99, shareOf5xx: failed, errors5xx } = requests
   return [
     [
       ['Requests per second', formatNumber(rate), '', `${formatNumber(total)} in total`],
@@ -122,7 +122,7 @@ function buildStats(status: Status): [main: Stat[], others: Stat[]] {
         'Errors (5xx)',
         formatPercent(failed, 2).slice(0, -1),
         '%',
-        'of all responses',
+        `in the last 10 s; ${formatNumber(errors5xx)} in total`,
         failed >= 0.05 ? 'bad' : failed >= 0.01 ? 'warn' : '',
       ],
     ],

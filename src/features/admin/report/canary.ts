@@ -3,6 +3,7 @@
 import type { CanaryStatus, ComparedRelease } from '../../../parent/server/canary-status.js'
 import type { KidStatus } from '../../../parent/server/status.js'
 import type { RequestStatistics } from '../inputs.js'
+import { isKidUp } from './health.js'
 
 export interface ReleaseReport extends ComparedRelease {
   /** The number of its kids that are serving. */
@@ -50,10 +51,7 @@ function buildReleaseReport(
   percentileOf: (fraction: number) => number | undefined,
   kids: readonly MeasuredKid[],
 ): ReleaseReport {
-  const servingKids = kids.filter(
-    ({ generation, state }) =>
-      generation === release.generation && !['pending', 'leaving', 'killed'].includes(state),
-  )
+  const servingKids = kids.filter((kid) => kid.generation === release.generation && isKidUp(kid))
   const rssValues = servingKids.map(({ rss }) => rss).filter((rss) => rss > 0)
   const responseTime = (fraction: number) => {
     const percentileValue = percentileOf(fraction)

@@ -155,44 +155,75 @@ function countWaitingConnections(parent: ParentView): number {
     .reduce((sum, depth) => sum + Math.max(0, depth), countQueuedInKids(parent.state))
 }
 
-/*
- * Counts a server's reloads and overloads, and keeps the results of recent reloads. Times are epoch
- * milliseconds.
- */
-
 const maxReloads = 20
 
+interface ReloadRecord {
+  readonly at: number
+  readonly ok: boolean
+  /** The generation that served afterwards. */
+  readonly generation: number
+  /** Why it has failed or was canceled; otherwise empty. */
+  readonly reason: string
+  readonly isRollback?: boolean
+  readonly isCanceled?: boolean
+}
+
+/**
+ * Counts a server's reloads and overloads, and keeps the latest reloads and losses. Times are epoch
+ * milliseconds.
+ */
 export class ServerHistory {
   readonly startedAt = Date.now()
   /** When the current generation began to serve. */
   generationSince = this.startedAt
-  /**
-   * Reload results, newest first, each with the generation that served afterwards and the reason
-   * for a failure.
-   */
-  reloads: readonly { at: number; ok: boolean; generation: number; reason: string }[] = []
+  /** Newest first. */
+  reloads: readonly ReloadRecord[] = []
   reloadsDone = 0
   reloadsFailed = 0
   /** How many overloads were reported. */
   overloads = 0
+  /** The log line on what a slow start is still waiting for. */
+  slowStart?: string | undefined
+  lastLostAt?: number
+  lastShedAt?: number
+  /** The last kill that nobody has asked for. */
+  lastKill?: { readonly at: number; readonly kid: number; readonly reason: string }
 
   constructor(server: ServerView) {
     server.on('reload', ({ generation }) => {
       this.reloadsDone++
-      this.generationSince = this.#recordReload(true, generation, '')
+      const kind = server.reloadKind === 'rollback' && { isRollback: true }
+      this.generationSince = this.#recordReload({ ok: true, generation, reason: '', ...kind })
     })
-    server.on('reloadFailed', ({ reason }) => {
+    server.on('reloadFailed', (failure) => {
       this.reloadsFailed++
-      this.#recordReload(false, server.parent?.state.generations.current ?? 1, reason)
+      const generation = server.parent?.state.generations.current ?? 1
+      this.#recordReload({ ok: false, generation, ...failure })
     })
     server.on('overload', ({ on }) => {
       if (on) this.overloads++
     })
+    server.on('slowStart', ({ message }) => {
+      this.slowStart = message
+    })
+    for (const progress of ['spawn', 'idle', 'reload', 'reloadFailed'] as const)
+      server.on(progress, () => {
+        this.slowStart = undefined
+      })
+    server.on('lost', ({ lost }) => {
+      if (lost > 0) this.lastLostAt = Date.now()
+    })
+    server.on('shed', () => {
+      this.lastShedAt = Date.now()
+    })
+    server.on('kill', ({ kid, reason }) => {
+      if (reason !== 'asked') this.lastKill = { at: Date.now(), kid, reason }
+    })
   }
 
-  #recordReload(ok: boolean, generation: number, reason: string): number {
-    const timestamp = Date.now()
-    this.reloads = [{ at: timestamp, ok, generation, reason }, ...this.reloads].slice(0, maxReloads)
-    return timestamp
+  #recordReload(result: Omit<ReloadRecord, 'at'>): number {
+    const at = Date.now()
+    this.reloads = [{ at, ...result }, ...this.reloads].slice(0, maxReloads)
+    return at
   }
 }

@@ -17,7 +17,6 @@ const lifecycleEventKinds = [
   'kill',
   'gone',
   'lost',
-  'reload',
   'reloadFailed',
   'stop',
 ] as const
@@ -25,7 +24,7 @@ const lifecycleEventKinds = [
  * All retained kinds. Overloads are merged as in the log, not passed on as the library emits them:
  * see `StatusCollector`.
  */
-const retainedEventKinds: readonly string[] = [...lifecycleEventKinds, 'overload', 'shed']
+const retainedEventKinds: readonly string[] = [...lifecycleEventKinds, 'reload', 'overload', 'shed']
 /**
  * These are sent only to subscribers that request them, and are not retained: the per-connection
  * events, and `slowStart`, which is for a command that is waiting.
@@ -74,10 +73,16 @@ export class EventFeed {
    */
   #lastId = Date.now() * 1_000
 
-  constructor(server: Pick<ServerView, 'on' | 'off'>, counts: ClientCounts) {
+  constructor(server: Pick<ServerView, 'on' | 'off' | 'reloadKind'>, counts: ClientCounts) {
     this.#clientCounts = counts
     for (const kind of lifecycleEventKinds)
       server.on(kind, (payload: object = {}) => this.add(kind, payload))
+    server.on('reload', (payload) =>
+      this.add(
+        'reload',
+        server.reloadKind === 'rollback' ? { ...payload, isRollback: true } : payload,
+      ),
+    )
     // Shed events may occur in every turn, so they are aggregated.
     server.on('shed', ({ listener, count }) => {
       this.#shedCounters[listener] ??= new ThrottledCounter((sum) =>

@@ -39,13 +39,16 @@ const titlesByPhase = new Map([
   ['stopped', 'Stopped'],
 ])
 
-const notUpKidStates = ['pending', 'leaving', 'killed']
+/** Whether a kid has started, and is not on its way out. */
+export function isKidUp({ state }: { readonly state: string }): boolean {
+  return !['pending', 'leaving', 'killed'].includes(state)
+}
 
 export function assessHealth(report: HealthInput): Health {
   const { phase, kids, findings } = report
   if (phase !== 'running') return { phase, kind: 'warn', title: titlesByPhase.get(phase) ?? phase }
   if (report.schedule !== undefined) return assessScheduledJob(report.schedule)
-  const isUp = kids.some(({ state }) => !notUpKidStates.includes(state))
+  const isUp = kids.some(isKidUp)
   if (report.crashing)
     return { phase: isUp ? phase : 'failing', kind: 'bad', title: 'Kids keep crashing' }
   if (report.failing) return { phase: 'failing', kind: 'bad', title: 'No kid can start' }

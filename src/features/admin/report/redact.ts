@@ -3,6 +3,7 @@
  * where it runs, or why things failed.
  */
 
+import type { ReleaseStatus } from '../../../parent/loop/releases.js'
 import type {
   DetailedRequestsReport,
   RequestsReport,
@@ -13,6 +14,23 @@ import type { CrashReport } from './crashes.js'
 import { diagnoseProblems } from './findings.js'
 import { assessHealth } from './health.js'
 import type { KidReport, ServerReport } from './report.js'
+
+type Redacted<Report, Field extends keyof Report> = Omit<Report, Field> &
+  Partial<Pick<Report, Field>>
+
+/** A kid's report, whether it is redacted or not. */
+export type ShownKid = Redacted<KidReport, 'pid' | 'label'>
+
+/** A server's report, whether it is redacted or not. */
+export interface ShownReport
+  extends Redacted<
+    Omit<ServerReport, 'kids' | 'release' | 'reloads'>,
+    'pid' | 'version' | 'node' | 'url' | 'projects'
+  > {
+  readonly kids: readonly ShownKid[]
+  readonly release?: Partial<ReleaseStatus>
+  readonly reloads: readonly Redacted<ServerReport['reloads'][number], 'reason'>[]
+}
 
 export function redactReport(report: ServerReport): object {
   const { pid: _, version: __, node: ___, url: ____, projects: _____, ...rest } = report
@@ -32,9 +50,10 @@ export function redactReport(report: ServerReport): object {
   })
   return {
     ...rest,
+    slowStart: undefined,
     leak,
     requests,
-    release: report.release && { rejected: report.release.rejected, frozen: report.release.frozen },
+    release: report.release && withoutDirectories(report.release),
     findings,
     health: assessHealth({ ...report, findings }),
     crashes: withoutMessage(report.crashes),
@@ -42,6 +61,10 @@ export function redactReport(report: ServerReport): object {
     kids: report.kids.map(redactKid),
     listeners: report.listeners.map(redactListener),
   }
+}
+
+function withoutDirectories({ current: _, previous: __, next, ...flags }: ReleaseStatus): object {
+  return { ...flags, next: next && 'another release' }
 }
 
 function withoutMessage({ count, last }: CrashReport): CrashReport {

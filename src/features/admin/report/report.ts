@@ -13,6 +13,7 @@ import {
   type Options,
   textOptionNames,
 } from '../../../options/registry.js'
+import { oneCopyHint } from '../../../options/single-copy.js'
 import type { ConnectionReport } from '../../../parent/server/connection-reports.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { type KidStatus, labelOrActivity } from '../../../parent/server/status.js'
@@ -128,10 +129,14 @@ export function buildServerReport(collector: StatusCollector) {
      * Whether a reload is in progress. If so, `generation` is the new one, except during a canary.
      */
     reloading: isReloading(state),
+    /** The kind of the reload that has no result yet, even if it has replaced all kids. */
+    runningReload: server.state === 'reloading' ? server.reloadKind : undefined,
     /** The new and the old release of the canary; null if none is running. */
     canary: buildCanaryReport(inputs.requestStatistics, canary, kids),
     /** The current limit on the number of kids. */
     maxKids: state?.settings.maxKids ?? server.options.maxKids,
+    /** How to get more kids; only for an app that runs as one copy by default. */
+    oneCopyHint: server.options.isSingleByDefault ? oneCopyHint : undefined,
     /** The option `overload`. */
     overloadMode: server.options.overload,
     /** Admin clients that got no response. */

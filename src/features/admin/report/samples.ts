@@ -6,6 +6,7 @@
 import type { StateView } from '../../../core/state-view.js'
 import type { RequestsReport } from '../../../parent/reporting/feature-stats.js'
 import { countKidStates } from '../../../parent/server/status.js'
+import { type ChartValues, findPeaks, readChartValues } from './chart-values.js'
 import type { ProcessSampler } from './processes.js'
 
 /** Enough samples for 10 minutes and for a day. A day's samples take 1.5 MB. */
@@ -13,7 +14,8 @@ const maxSecondSamples = 600
 const maxMinuteSamples = 1_440
 const secondsPerMinute = 60
 
-export type StatusSample = ReturnType<typeof takeSample>
+/** A minute's sample has the `peaks` of its seconds, which its averages would hide. */
+export type StatusSample = ReturnType<typeof takeSample> & { readonly peaks?: ChartValues }
 
 export class SampleHistory {
   readonly #secondSamples: StatusSample[] = []
@@ -43,9 +45,11 @@ export class SampleHistory {
     peakValues.active = Math.max(peakValues.active, ordered + late + busy + leaving + killed)
     if (--this.#secondsUntilMinute > 0) return
     this.#secondsUntilMinute = secondsPerMinute
+    const values = this.#secondSamples.map((each, at, all) => readChartValues(each, all[at - 1]))
     this.#minuteSamples.push({
       ...aggregateMinute(this.#secondSamples.slice(-secondsPerMinute)),
       requests: requestsOver(secondsPerMinute),
+      peaks: findPeaks(values.slice(-secondsPerMinute)),
     })
     if (this.#minuteSamples.length > maxMinuteSamples) this.#minuteSamples.shift()
   }

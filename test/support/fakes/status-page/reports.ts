@@ -90,12 +90,19 @@ export class FakeServer {
       generationSince: now - 47 * minute,
       reloadsDone: 2,
       reloading: false,
+      runningReload: undefined,
       canary: null,
       reloads: isInTrouble
         ? [{ at: now - 4 * minute, ok: false, generation: 3, reason: reloadFailure }]
         : [{ at: now - 47 * minute, ok: true, generation: 3, reason: '' }],
       reloadsFailed: isInTrouble ? 1 : 0,
       maxKids: Math.max(16, this.#spec.kids),
+      oneCopyHint: undefined,
+      ...(isInTrouble && {
+        lastLostAt: now - 3 * minute,
+        lastShedAt: now - minute,
+        lastKill: { at: now - 3 * minute, kid: 72, reason: 'hangs' },
+      }),
       overloads: isInTrouble ? 1 : 0,
       clients: { refused: 0, dropped: 0 },
       messages: undefined,
@@ -149,7 +156,7 @@ export class FakeServer {
         abandoned: 0,
         held: lastSample.held,
         logDropped: 0,
-        kills: isInTrouble ? { hangs: 2 } : {},
+        kills: isInTrouble ? { hangs: 3 } : {},
       },
       options: [
         { name: 'handler', value: '/srv/shop/server.mjs', origin: 'flag' },

@@ -68,7 +68,7 @@ test('ctl status: prints extra lines for failures, crashes, event loops, machine
     [{ failing: true, findings: [{ text: 'Bad.' }] }, 'phase failing, started 60s ago\nhealth No kid can start\ntrouble Bad.\n'],
     [{ reloads: [{ at: now, ok: true }] }, `; last reload at ${time}\n`],
     [{ reloads: [{ at: now, ok: false, reason: 'why' }] }, `; the last reload failed at ${time}: why\n`],
-    [{ reloading: true }, 'generation 1 is replacing older kids;'],
+    [{ reloading: true }, 'generation 1 is replacing older kids\n'],
     [{ reloading: true, canary: canaryReport(), release }, /\nrelease v1; previous: none\ncanary .* left; v2\n gen .*\ngeneration 1 for 30s/s],
     [{ canary: canaryReport() }, ' left\n'],
     [{ release }, '\non disk v2, which a reload will deploy\n'],

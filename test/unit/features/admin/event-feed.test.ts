@@ -5,7 +5,7 @@ import type { ServerResponse } from 'node:http'
 import { test } from 'tap'
 import { EventFeed } from '../../../../src/features/admin/report/event-feed.js'
 import type { AdminRequest } from '../../../../src/features/admin/route.js'
-import type { Preforker } from '../../../../src/parent/server/preforker.js'
+import type { ServerView } from '../../../../src/parent/server/server-view.js'
 import { epoch } from '../../../support/harness/fake-clock.js'
 import { adminRequest, createCollector } from './scripted-collector.js'
 
@@ -32,7 +32,7 @@ function subscribe(feed: EventFeed, query = '', changes: Partial<AdminRequest> =
 
 test('EventFeed: routine kid starts and exits do not evict failures', async (t) => {
   const server = new EventEmitter()
-  const feed = new EventFeed(server as unknown as Preforker, { refused: 0, dropped: 0 })
+  const feed = new EventFeed(server as unknown as ServerView, { refused: 0, dropped: 0 })
   /** The events that a new subscriber receives with ?after=0. */
   const retainedEvents = () => {
     const { events, response } = subscribe(feed, 'after=0')

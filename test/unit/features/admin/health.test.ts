@@ -53,7 +53,7 @@ test('status on a terminal: a short summary that counts requests, not connection
     'health      Serving; started 60s ago',
     'release     v1; previous: none',
     'requests    120/s; 900 in total',
-    'errors      0.5% of responses are 5xx; 9 in total',
+    'errors      0.5% of responses are 5xx in the last 10 s; 9 in total',
     'latency     p50 3 ms, p99 40 ms',
     'kids        1 of at most 16: 1 idle',
     'memory      60M resident in parent and kids, 0% CPU',

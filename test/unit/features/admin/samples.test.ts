@@ -39,6 +39,13 @@ test('SampleHistory: sixty seconds aggregate into one minute sample', async (t) 
   t.strictSame([others, requestedWindows], [[], [60]])
   t.match(minute, { at: 60_000, accepted: 180, held: 6, waiting: 99, kidsLoad: 0.5 })
   t.equal(minute?.requests, figures)
+  t.strictSame(minute?.peaks, {
+    connectionsPerSecond: 3,
+    waiting: 99,
+    held: 6,
+    kidsLoad: 1,
+    missed: 0,
+  })
   t.strictSame(samples.samplesSince(60_000, 'minute'), [])
 })
 

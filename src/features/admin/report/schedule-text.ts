@@ -1,7 +1,7 @@
-/** Formats a scheduled job's runs for `status` and `list`. Pure. */
+/** Formats a scheduled job's runs for `status`, `list` and the status page. Pure. */
 
-import { formatDuration, formatTimestamp } from '../../common/format.js'
-import type { RunResult, ScheduleReport } from '../../parent/reporting/feature-stats.js'
+import { formatDuration, formatTimestamp } from '../../../common/format.js'
+import type { RunResult, ScheduleReport } from '../../../parent/reporting/feature-stats.js'
 
 /** `ok at 03:00:00`, `failed with exit code 2 at 03:00:00`, or `-`. */
 export function lastRunText({ lastRun }: ScheduleReport, now: number): string {

@@ -1,0 +1,91 @@
+/** The lines that `preforkd status` and the status page share. */
+
+import { test } from 'tap'
+import { formatServerStatus } from '../../../../src/cli/ctl/format-reports.js'
+import { isValidResponse } from '../../../../src/cli/ctl/response-validation.js'
+import { formatTimestamp } from '../../../../src/common/format.js'
+import { redactReport, type ShownReport } from '../../../../src/features/admin/report/redact.js'
+import { describeStatus, recentMs } from '../../../../src/features/admin/report/status-lines.js'
+import {
+  canaryReport,
+  kidReport,
+  now,
+  serverReport,
+  statusResponse,
+} from '../../../support/fakes/fixed-reports.js'
+
+const time = formatTimestamp(now, now)
+const listNotices = (report: ShownReport) =>
+  describeStatus(report).flatMap(([label, text, kind]) => (kind ? `${kind} ${label}: ${text}` : []))
+
+/** A reload to generation 2, with kids such as `1 idle`. */
+const reloadWith = (...kids: string[]) => ({
+  reloading: true,
+  generation: 2,
+  kids: kids.map((kid, i) =>
+    kidReport(i + 1, { generation: Number(kid[0]), state: kid.slice(2) } as object),
+  ),
+})
+const failed = (reason: string) => ({ reloads: [{ at: now, ok: false, reason }] })
+const overloaded = { overloadToldSince: now - 3_000, overloadedSince: now - 3_000 }
+const rejected = { current: '/a', rejected: true }
+
+test('describeStatus: each state has its notice, which a brief status prints too', async (t) => {
+  // biome-ignore format: a table
+  for (const [changes, ...expected] of [
+    [{}],
+    [reloadWith('1 idle', '2 pending'), 'info reload: in progress: generation 2 is starting'],
+    [reloadWith('1 leaving'), 'info reload: in progress: generation 2 is waiting for 1 older kid to exit'],
+    [reloadWith('1 idle', '1 busy', '1 leaving', '2 idle'), 'info reload: in progress: generation 2 is replacing 2 older kids'],
+    [{ reloading: true, canary: canaryReport({ since: undefined }) }, 'info reload: in progress: generation 2 is starting'],
+    [{ reloading: true, canary: canaryReport() }, 'info reload: in progress: generation 2 is being checked on real traffic'],
+    [{ ...reloadWith(), runningReload: 'rollback' }, 'info reload: a rollback is in progress: generation 2 is starting'],
+    [{ runningReload: 'normal' }, 'info reload: in progress'],
+    [{ runningReload: 'normal', slowStart: 'port 80' }, 'warn reload: in progress: port 80'],
+    [{ slowStart: 'an upgrade' }],
+    [failed('reload failed: why; generation 1 keeps serving; advice'), `warn generation: 1 for 30s; the last reload failed at ${time}: why; advice`],
+    [failed('why; no kid is serving: the parent keeps retrying'), `warn generation: 1 for 30s; the last reload failed at ${time}: why`],
+    [{ reloads: [{ at: now, ok: false, reason: 'why', isCanceled: true }] }],
+    [{ release: rejected }, 'warn on disk: the code on disk was rejected: new kids start from it anyway'],
+    [{ release: { ...rejected, next: '/b' } }, 'warn on disk: the code on disk was rejected: /b'],
+    [overloaded, 'bad overloaded: yes, for 3s; all kids are busy and connections are waiting'],
+    [{ ...overloaded, kids: [] }, 'bad overloaded: yes, for 3s; no kid is up to take connections'],
+    [{ ...overloaded, overloadedSince: 0 }, 'warn overloaded: yes, for 3s; connections had to wait, but none is waiting now'],
+    [{ ...overloaded, phase: 'draining' }],
+    [{ ...overloaded, phase: 'draining', oneCopyHint: 'hint' }, 'info copies: hint'],
+    [{ kids: [kidReport(7, { blockedSince: now - 2_000 })] }, 'warn trouble: Kid 7 is blocked: its event loop has not run for 2s.'],
+    [{ lastShedAt: now }, `warn lost: 0 lost, 0 shed, 0 cut; last connection shed at ${time}`],
+    [{ lastKill: { at: now, kid: 3, reason: 'hangs' }, counters: { kills: { hangs: 2 } } }, `warn killed: 2 hangs; kid 3 at ${time}: hangs`],
+    [{ lastLostAt: now - recentMs, crashes: { count: 1, last: { at: now - recentMs, kid: 1 } } }],
+  ] as [object, ...string[]][]) {
+    const report = statusResponse(changes)
+    t.strictSame(listNotices(report), expected)
+    const printed = formatServerStatus(report, true).replace(/ +/g, ' ')
+    for (const notice of expected) t.match(printed, notice.replace(/^\w+ (.*?):/, '\n$1'))
+  }
+})
+
+test('describeStatus: a redacted report has the same notices, without paths or reasons', async (t) => {
+  const report = serverReport({
+    ...failed('secret'),
+    runningReload: 'normal',
+    slowStart: 'secret',
+    release: { ...rejected, current: '/secret/1', previous: '/secret/0', next: '/secret/2' },
+    crashes: { count: 1, last: { at: now, kid: 3, how: 'secret', message: 'secret' } },
+  } as object)
+  const json = JSON.stringify(redactReport(report))
+  t.notMatch(json, 'secret')
+  t.strictSame(listNotices(JSON.parse(json)), [
+    'info reload: in progress',
+    'warn on disk: the code on disk was rejected: another release',
+    `warn generation: 1 for 30s; the last reload failed at ${time}`,
+    `warn crashes: 1; latest at ${time}, kid 3`,
+  ])
+})
+
+test('control answers: a time that is no date is rejected before status formats it', async (t) => {
+  const isValid = (changes: object) => isValidResponse(statusResponse(changes), '/status', 'server')
+  t.ok(isValid({}), 'a server need not report these times')
+  for (const changes of [{ lastLostAt: 1e99 }, { lastShedAt: 1e99 }, { lastKill: { at: 'x' } }])
+    t.notOk(isValid(changes), JSON.stringify(changes))
+})
