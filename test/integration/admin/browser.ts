@@ -64,10 +64,7 @@ function launchBrowser(): Promise<Browser> {
 
 let openPageCount = 0
 
-/**
- * Opens a page, and closes it afterwards. The last page also closes the browser, because it would
- * count as a process that the test has left behind.
- */
+/** Opens a page, and closes it afterwards. The last open page also closes the browser. */
 export async function withPage(
   t: Test,
   url: string,

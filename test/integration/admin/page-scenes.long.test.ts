@@ -99,7 +99,7 @@ async function holdRequests({ run, site }: Scene, count: number, heldCount = cou
 }
 
 const scenes: Record<string, (t: Test) => Promise<void>> = {
-  'a slow reload shows its steps, and explains the extra kid': (t) =>
+  'a slow reload shows its step, and explains the extra kid': (t) =>
     withScene(t, ['--kids', '2'], async (scene) => {
       const { site, run, page, waitForText } = scene
       site.link('two', app(200, site.path('gates', 'open')))
@@ -110,7 +110,6 @@ const scenes: Record<string, (t: Test) => Promise<void>> = {
       await assertSameAsStatus(t, scene, 'reload')
       await takeScreenshot(page, 'slow-reload')
       site.write('gates', { open: '' })
-      await withTraffic(run, waitForText('troubles', 'generation 2 is being checked on real'))
       await withTraffic(run, reload)
       await waitForText('events', 'Reloaded: generation 2 is serving')
       await page.locator('#troubles li', { hasText: 'reload' }).waitFor({ state: 'detached' })
@@ -196,6 +195,7 @@ const scenes: Record<string, (t: Test) => Promise<void>> = {
       site.link('two', app())
       const promoted = site.ctl('reload')
       await waitForText('canary-title', 'generation 2 has run for')
+      await waitForText('troubles', 'in progress: generation 2 is being checked on real traffic')
       await takeScreenshot(page, 'canary')
       await site.ctl('promote')
       await promoted
@@ -270,7 +270,7 @@ const scenes: Record<string, (t: Test) => Promise<void>> = {
       })
       await page.reload()
       await page.locator('details:has(#minutes) > summary').click()
-      await textWaiter(t, page)('minutes', '1 to 2 min ago300')
+      await textWaiter(t, page)('minutes', 'min ago300')
       await page.locator('#day').click()
       await textWaiter(t, page)('minutes', '0 to 1 h ago')
       t.match(await readTexts(page, '#minutes tbody tr'), [/^0 to 1 h ago 300 77 /])

@@ -274,7 +274,7 @@ function killLine({ counters, lastKill, now }: ShownReport): StatusLine {
   const counts = kills.join(', ') || 'no kid'
   if (lastKill === undefined) return ['killed', counts]
   const { at, kid, reason } = lastKill
-  const text = `${counts}; kid ${kid} at ${formatTimestamp(at, now)}: ${reason}`
+  const text = `${counts}; latest at ${formatTimestamp(at, now)}, kid ${kid}: ${reason}`
   return ['killed', text, warnIfRecent(at, now)]
 }
 

@@ -55,7 +55,7 @@ test('describeStatus: each state has its notice, which a brief status prints too
     [{ ...overloaded, phase: 'draining', oneCopyHint: 'hint' }, 'info copies: hint'],
     [{ kids: [kidReport(7, { blockedSince: now - 2_000 })] }, 'warn trouble: Kid 7 is blocked: its event loop has not run for 2s.'],
     [{ lastShedAt: now }, `warn lost: 0 lost, 0 shed, 0 cut; last connection shed at ${time}`],
-    [{ lastKill: { at: now, kid: 3, reason: 'hangs' }, counters: { kills: { hangs: 2 } } }, `warn killed: 2 hangs; kid 3 at ${time}: hangs`],
+    [{ lastKill: { at: now, kid: 3, reason: 'hangs' }, counters: { kills: { hangs: 2 } } }, `warn killed: 2 hangs; latest at ${time}, kid 3: hangs`],
     [{ lastLostAt: now - recentMs, crashes: { count: 1, last: { at: now - recentMs, kid: 1 } } }],
   ] as [object, ...string[]][]) {
     const report = statusResponse(changes)
