@@ -72,8 +72,8 @@ test('stopDelay: afterwards the server stops gracefully, with the full stopTimeo
   t.ok(performance.now() - startedAt >= 399)
   t.equal(await server.run.end(t), 0)
   t.same(
-    server.lines(/^(goes on|stop)/).map((line) => line.split(/[ :]/)[0]),
-    ['goes', 'stops', 'stopped'],
+    server.lines(/^(delaying|stop)/).map((line) => line.split(/[ :]/)[0]),
+    ['delaying', 'stops', 'stopped'],
   )
 })
 
