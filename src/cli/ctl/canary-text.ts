@@ -1,22 +1,8 @@
 /** Formats a canary for `status`, `top` and `reload`. Pure. */
 
 import { type Column, formatTable } from '../../common/columns.js'
-import { formatBytes, formatDuration, formatPercent } from '../../common/format.js'
-import { maxCheckDurationMs } from '../../core/rollout/verdict.js'
+import { formatBytes, formatLatency, formatPercent } from '../../common/format.js'
 import type { CanaryReport, ReleaseReport } from '../../features/admin/report/canary.js'
-import { formatLatency } from './format.js'
-
-/** One line with the generation under test and its remaining time. */
-export function formatCanaryHeadline(canary: CanaryReport, now: number): string {
-  const { since, durationMs } = canary
-  const subject = `generation ${canary.new.generation}`
-  if (since === undefined) return `${subject} is starting`
-  if (durationMs === 0 || now > since + durationMs) {
-    const age = `${formatDuration(now - since, 'short')} of at most ${formatDuration(Math.max(durationMs, maxCheckDurationMs), 'short')}`
-    return `${subject} is being checked on real traffic, for ${age}`
-  }
-  return `${subject} has run for ${formatDuration(now - since, 'short')}, ${formatDuration(since + durationMs - now, 'short')} left`
-}
 
 /** Compares the failures of both releases in one line. */
 export function formatFailureComparison({ new: candidate, old }: CanaryReport): string {

@@ -1,7 +1,7 @@
 /** The text that ctl prints for each fact in a report. */
 
 import { test } from 'tap'
-import { formatCanaryHeadline, formatComparisonTable } from '../../../../src/cli/ctl/canary-text.js'
+import { formatComparisonTable } from '../../../../src/cli/ctl/canary-text.js'
 import {
   formatEventLine,
   formatKidDetails,
@@ -14,6 +14,7 @@ import {
 } from '../../../../src/cli/ctl/format-reports.js'
 import { formatTable } from '../../../../src/common/columns.js'
 import { formatTimestamp } from '../../../../src/common/format.js'
+import { formatCanaryHeadline } from '../../../../src/features/admin/report/status-lines.js'
 import {
   canaryReport,
   kidReport,

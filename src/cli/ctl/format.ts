@@ -1,3 +1,0 @@
-/** Formats figures for ctl. */
-
-export { formatLatency } from '../../common/format.js'
