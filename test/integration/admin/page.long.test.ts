@@ -125,6 +125,9 @@ else {
       // This scene has 120 routine kid events, which must not hide these.
       await waitForText('events', 'Kid 70 was killed: hangs')
       await waitForText('events', 'The server is ready')
+      pageServer.sendEvent({ id: 1_000, kind: 'shed', at: Date.now(), listener: 0, count: 8 })
+      await waitForText('events', '20 connections shed since')
+      t.equal(await page.locator('#events li', { hasText: 'shed' }).count(), 1)
       await takeScreenshot(page, '400-kids')
 
       t.comment('keys select a kid, and a point in the charts')
