@@ -91,8 +91,8 @@ for (const clusterPrimary of ['on', 'off'] as const)
     async (t, served) => {
       await ask(served)
       await ask(served)
-      await served.logged(/nobody takes/)
-      t.equal(served.log.filter(({ msg }) => /nobody takes/.test(msg)).length, 1)
+      await served.logged(/there is no listener/)
+      t.equal(served.log.filter(({ msg }) => /there is no listener/.test(msg)).length, 1)
     },
   )
 

@@ -87,7 +87,10 @@ withServer(
     await fetchBody(served, '/work')
     await served.server.reload()
     t.match(await served.event('gone'), { kid: 1, code: 0 })
-    t.match(await served.logged(/^the program must end/), { cut: 1, drainStep: 'wait for work' })
+    t.match(await served.logged(/^the app has unfinished background work/), {
+      cut: 1,
+      drainStep: 'wait for work',
+    })
   },
 )
 

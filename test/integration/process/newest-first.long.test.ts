@@ -310,7 +310,12 @@ withServer(
     leaveTimeout: 4_000,
     env: { EXIT_ON_SIGTERM: '1' },
     logs: [/^the shutdown is out of time: step "finish requests"/],
-    mayLog: [...mayLog, /^the program must end/, /^got SIGTERM/, /^kid 1 exited during its/],
+    mayLog: [
+      ...mayLog,
+      /^the app has unfinished background work/,
+      /^got SIGTERM/,
+      /^kid 1 exited during its/,
+    ],
   }),
   async (t, served) => {
     const answers = Promise.allSettled(await enterNewestFirst(served))

@@ -11,7 +11,7 @@ import { sendRequest } from '../../support/clients/http.js'
 import { type CliRun, startServer } from '../../support/harness/run.js'
 
 const [brokerPort, otherPort] = [8883, 5170]
-const warning = /^the program must end/
+const warning = /^the app has unfinished background work/
 const stillWaits = /^the drain still waits.*a publish.*gets no response.*SIGTERM listener/
 const drains = {
   stop: { flags: [], signal: 'SIGTERM', end: /^stopped/ },

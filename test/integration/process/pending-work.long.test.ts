@@ -203,6 +203,6 @@ withBackgroundWork(
     await fetchBody(served, '/socket')
     await withTimeout(backendCalled, 'the program to call the backend')
     t.same(await done(), [])
-    t.match(await served.logged(/^the program must end/), { cut: 1 })
+    t.match(await served.logged(/^the app has unfinished background work/), { cut: 1 })
   },
 )

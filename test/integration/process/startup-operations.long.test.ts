@@ -11,7 +11,7 @@ import { type CliRun, fixture, startServer } from '../../support/harness/run.js'
 
 /** Longer than a kid takes to exit if it does not wait. */
 const commitMs = 1_500
-const warning = /^the program must end/
+const warning = /^the app has unfinished background work/
 const pem = readFileSync(fixture('listening/localhost.pem'))
 
 /** Answers the operation once the kid is up. Then sends a request, and stops the server. */

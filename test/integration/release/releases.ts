@@ -68,7 +68,7 @@ export function install(from: string, folder: string): void {
   symlinkSync(join(currentCheckout, 'node_modules'), join(folder, 'node_modules'))
 }
 
-/** The path of a file that an earlier release has stored. */
+/** The path of a file that a release has stored. */
 export function samplePath(name: string): string {
   return join(currentCheckout, 'test/integration/release/samples', name)
 }

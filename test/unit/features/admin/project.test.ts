@@ -89,7 +89,7 @@ test('isOtherProject: releases of one app are one project, and other apps are no
       )
     }
   }
-  t.notOk(isOtherProject(parseProject('/srv/blog'), []), 'an older server that reports no projects')
+  t.notOk(isOtherProject(parseProject('/srv/blog'), []), 'a server that reports no projects')
 })
 
 test('findProject: finds the nearest package.json or configuration file', async (t) => {
