@@ -32,6 +32,7 @@ const fds = { listener: 40, commands: 42, statuses: 44 }
 const defaultSettings = {
   serves: { kind: 'handler', path: 'handler.js', protocol: 'tcp' },
   given: [],
+  overload: 'graceful',
   slots: 4,
   maxParked: 100,
   maxDetached: 100,
@@ -78,6 +79,7 @@ export async function spawnKid(t: Test, options: KidOptions = {}) {
       PREFORKD_PROTOCOL: '1',
       PREFORKD_FEATURES: PROTOCOL_FEATURES.join(' '),
       PREFORKD_KID: '2',
+      PREFORKD_INDEX: '0',
       PREFORKD_GENERATION: '1',
       PREFORKD_COMMAND_FD: `${fds.commands}`,
       PREFORKD_STATUS_FD: `${fds.statuses}`,
