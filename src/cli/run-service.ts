@@ -109,7 +109,6 @@ export async function runService(
     service.server.once('ready', () => saveVariables(command?.callerEnv ?? initialEnv))
   if (isDaemon && !isStartedByPreforkd(initialEnv)) saveCommandAfterLateStart(service, initialEnv)
   await service.run()
-  if (!service.isStopRequested) reportToSupervisor('finished')
   return exitCodes.stopped
 }
 

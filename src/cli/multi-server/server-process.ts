@@ -31,7 +31,7 @@ function publicExitCode(code: number): number {
 interface ServerCallbacks {
   /** Called after each state change. */
   onChange(): void
-  /** The server has come up with these `trialVariables`, or has finished its job. */
+  /** The server has come up with these `trialVariables`. */
   onVariablesAccepted(variables: Variables): void
 }
 
@@ -112,11 +112,11 @@ export class ServerProcess {
     })
     child.on('message', (result: StartResult) => {
       const isRetrying = result === 'retrying'
-      // A job's last message may arrive after its exit, but not count for a later start.
+      // A short job's message may arrive after its exit, but not count for a later start.
       const hasSucceeded = !isRetrying && (this.#child ?? child) === child
       if (hasSucceeded && Object.keys(this.trialVariables).length > 0)
         this.#callbacks.onVariablesAccepted(this.trialVariables)
-      if (this.#child !== child || this.state === 'up' || result === 'finished') return
+      if (this.#child !== child || this.state === 'up') return
       this.hasStartResult = true
       if (!isRetrying) resetBudget(this.#restartBudget)
       this.#setState(isRetrying ? 'starting' : 'up')

@@ -53,11 +53,11 @@ test('stop: the SIGTERM listener stands in if only signal-exit listens for SIGIN
 })
 
 test('stop: a SIGINT to the whole process tree, as from pm2, calls the listener once', async (t) => {
-  // It exits only after the drain has had the time to call it again.
+  // An interval, because the drain would wait for a timer before it called the listener again.
   const app = `let calls = 0
     process.on('SIGINT', () => {
       console.log('got call', ++calls)
-      setTimeout(() => process.exit(), 1_000)
+      setInterval(() => process.exit(), 1_000)
     })`
   const run = await startApp(t, [], [], app)
   process.kill(run.kids[0] as number, 'SIGINT')

@@ -294,11 +294,6 @@ export class Service {
     return this.#server.startNotice
   }
 
-  /** @internal */
-  get isStopRequested(): boolean {
-    return this.#server.isStopRequested
-  }
-
   /** See `Preforker.resize`. */
   resize(by: 1 | -1): void {
     this.#server.resize(by)

@@ -30,11 +30,8 @@ export function supervisedExitCode(error: PreforkdError): number {
   return isDiskError ? unavailableFileExitCode : exitCode
 }
 
-/**
- * A server is up, or its first start has failed and it keeps trying, or it has finished its job,
- * perhaps before it counted as up.
- */
-export type StartResult = 'ready' | 'retrying' | 'finished'
+/** A server is up, or its first start has failed and it keeps trying. */
+export type StartResult = 'ready' | 'retrying'
 
 /**
  * Returns a function that reports the start's result. Calls `onOrphaned` when the supervisor exits or
