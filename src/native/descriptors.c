@@ -11,12 +11,18 @@
 #ifdef __linux__
 #include <sys/timerfd.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <time.h>
 #endif
 
 /* POLLRDHUP, which reports the peer's FIN, is not portable. */
 #ifndef POLLRDHUP
 #define POLLRDHUP 0
+#endif
+
+/* The value of Linux, which older C libraries do not define. */
+#ifndef RWF_NOWAIT
+#define RWF_NOWAIT 8
 #endif
 
 /*
@@ -107,6 +113,15 @@ static napi_value map_file(napi_env env, napi_callback_info info) {
 static ssize_t write_bytes(int fd, void *data, size_t size) {
   return write(fd, data, size);
 }
+
+#ifdef __linux__
+/* writeNoWait(fd, buffer): a non-blocking write, even if the descriptor lacks O_NONBLOCK. */
+static ssize_t write_no_wait(int fd, void *data, size_t size) {
+  struct iovec bytes = { .iov_base = data, .iov_len = size };
+  /* A raw system call, because glibc has pwritev2() only since 2.26. The offset -1 means none. */
+  return syscall(SYS_pwritev2, fd, &bytes, 1L, -1L, -1L, RWF_NOWAIT);
+}
+#endif
 
 /*
  * writeText(fd, text): writes an ASCII string without a Buffer. Returns -EMSGSIZE, and writes
@@ -221,6 +236,7 @@ const struct function descriptor_calls[] = {
   { "map", map_file },
   { "read", .bytes = read },
   { "write", .bytes = write_bytes },
+  { "writeNoWait", .bytes = ONLY_LINUX(write_no_wait) },
   { "writeText", write_text },
   { "close", .one = close },
   { "lock", .one = lock_fd },

@@ -110,6 +110,8 @@ export interface Binding {
    * -EAGAIN.
    */
   writeText(fd: number, text: string): SyscallResult
+  /** A write with RWF_NOWAIT. -EOPNOTSUPP for some files, such as terminals. Linux only. */
+  writeNoWait(fd: number, buffer: Uint8Array): SyscallResult
   close(fd: number): SyscallResult
   /** Takes an exclusive flock, without waiting. */
   lock(fd: number): SyscallResult

@@ -5,7 +5,7 @@
 
 import { fstatSync } from 'node:fs'
 import { isIPv6 } from 'node:net'
-import { binding } from './binding.js'
+import { binding, withAddonFallback } from './binding.js'
 import { errnoName, negatedErrno, throwIfErrno } from './errno.js'
 import { hasFacility } from './facilities.js'
 import { hasClientGivenUp } from './tcp-info.js'
@@ -77,6 +77,17 @@ export function mapFile(fd: number, size: number, offset = 0): ArrayBuffer | und
 
 /** Hot path: the addon's own functions, which return a negated errno instead of throwing. */
 export const { accept, poll, read, shutdownWrite, write, writeText } = binding
+
+/**
+ * Writes what fits now, without setting O_NONBLOCK, which other processes would share. Returns the
+ * number of bytes, or undefined after an error. Linux supports this for sockets, and since 6.4 for
+ * unnamed pipes. Never throws.
+ */
+export function writeNoWait(fd: number, bytes: Uint8Array): number | undefined {
+  const result = withAddonFallback(() => binding.writeNoWait(fd, bytes), -1)
+  if (result === EAGAIN || result === EINTR) return 0
+  return result < 0 ? undefined : result
+}
 
 /** Whether a read that returned no data should be retried. If not, it hit EOF or a real error. */
 export function shouldRetryRead(result: number): boolean {

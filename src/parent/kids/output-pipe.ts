@@ -28,18 +28,18 @@ const maxFinalReads = 4
 /** How long to wait for EOF after a kid has died. Another process may keep its pipe open. */
 export const eofTimeoutMs = 500
 
-/** When this turn's budget runs out; undefined if nothing was read in this turn yet. */
-let turnReadDeadline: number | undefined
+/**
+ * What is left of the budget. It carries over to the next turn, and is refilled only once it is
+ * used up, so that a lone line needs no immediate.
+ */
+let budgetLeftMs = turnBudgetMs
 
-function hasTimeLeftInTurn(): boolean {
-  const now = performance.now()
-  if (turnReadDeadline === undefined) {
-    turnReadDeadline = now + turnBudgetMs
-    setImmediate(() => {
-      turnReadDeadline = undefined
-    })
-  }
-  return now < turnReadDeadline
+function spendBudget(elapsedMs: number): void {
+  budgetLeftMs -= elapsedMs
+  if (budgetLeftMs > 0) return
+  setImmediate(() => {
+    budgetLeftMs = turnBudgetMs
+  })
 }
 
 /** Callbacks for the data of a pipe. */
@@ -121,18 +121,20 @@ export class OutputPipe {
   }
 
   #read(): void {
-    if (!hasTimeLeftInTurn()) return
+    if (budgetLeftMs <= 0) return
     const startedAt = performance.now()
     do {
       const buffer = this.#callbacks.isBulkMode?.() ? bulkBuffer : smallBuffer
+      const readAt = performance.now()
       const bytes = this.#readChunk(buffer)
+      spendBudget(performance.now() - readAt)
       if (bytes <= 0 || this.#isClosed) return
       if (this.#callbacks.isBulkMode?.()) {
         this.#pauseReading(this.#callbacks.pauseMsAfter?.(bytes) ?? throttlePauseMs)
         return
       }
       if (bytes < buffer.length) return
-    } while (hasTimeLeftInTurn())
+    } while (budgetLeftMs > 0)
     // This pipe has used up the turn's budget. Without a pause, it would be first in the next turn
     // too.
     if (!this.#isKidDead)

@@ -11,7 +11,7 @@ import {
   writeSync,
 } from 'node:fs'
 import { performance } from 'node:perf_hooks'
-import { maxAtomicWriteBytes } from '../../system/descriptors.js'
+import { maxAtomicWriteBytes, writeNoWait } from '../../system/descriptors.js'
 import { fdPath } from '../../system/processes/proc.js'
 import type { LostLineCounter, WriteProgress } from '../loop/features.js'
 
@@ -28,6 +28,8 @@ const maxRetryMs = 100
  * all of it has left, so a larger one hides the progress of a slow reader.
  */
 export const streamWriteBytes = 65_536
+/** Lines that follow a write sooner than this are a burst, which is cheaper to write in batches. */
+const minQuietMs = 0.1
 
 const stderrFd = 2
 const newline = 0x0a
@@ -45,6 +47,9 @@ interface Chunk {
 /*
  * Only one batch is in flight at a time, and it takes all buffered lines. If a write fails (a full
  * or broken disk), the batch is dropped: keeping it would displace new lines for an unknown time.
+ *
+ * Batches go through the thread pool, which wakes a thread and then the event loop again. A lone
+ * line avoids both wakeups if the destination takes it without waiting.
  */
 export class LineWriter implements LostLineCounter, WriteProgress {
   droppedLines = 0
@@ -61,7 +66,9 @@ export class LineWriter implements LostLineCounter, WriteProgress {
   #chunksInFlight: Chunk[] = []
   /** The rest of the batch in flight. */
   #unwritten: Buffer = noBytes
-  readonly #isRegularFile: boolean
+  #isRegularFile: boolean
+  /** False once `writeNoWait` has failed. The thread pool then writes, and reports any error. */
+  #canWriteNoWait = true
   #usesSmallWrites = false
   #bufferedBytes = 0
   #isWriting = false
@@ -208,16 +215,29 @@ export class LineWriter implements LostLineCounter, WriteProgress {
   }
 
   #writeBatch(bytes: Buffer): void {
+    const now = performance.now()
+    const isLone = now - this.lastProgressAt >= minQuietMs && bytes.length <= maxAtomicWriteBytes
     this.#unwritten = bytes
-    this.lastProgressAt = performance.now()
+    this.lastProgressAt = now
     const writeBytes = () => {
       this.#switchFile()
       this.#unwritten = this.#prependNewlineIfNeeded(this.#unwritten)
-      this.#writeBytes()
+      const written = isLone ? this.#writeNoWait() : 0
+      if (written > 0) this.#finishWrite(written)
+      else this.#writeBytes()
     }
     const preparation = this.prepareWrite(bytes.length)
     if (preparation === undefined) writeBytes()
     else void preparation.then(writeBytes)
+  }
+
+  /** Returns the number of bytes written. A TCP socket may take only a part of a line. */
+  #writeNoWait(): number {
+    // Despite RWF_NOWAIT, a file system may wait for its journal.
+    if (this.#isRegularFile || !this.#canWriteNoWait) return 0
+    const written = writeNoWait(this.#fd, this.#unwritten)
+    this.#canWriteNoWait = written !== undefined
+    return written ?? 0
   }
 
   get #maxWriteBytes(): number {
@@ -233,27 +253,31 @@ export class LineWriter implements LostLineCounter, WriteProgress {
     this.writeSize = piece.length
     write(this.#fd, piece, 0, piece.length, null, (error, written) => {
       this.writeSize = 0
-      if (error?.code === 'EAGAIN') {
-        setTimeout(() => this.#writeBytes(Math.min(2 * retryMs, maxRetryMs)), retryMs)
+      if (error === null) this.#finishWrite(written)
+      else if (error.code !== 'EAGAIN') this.#finishWrite(0, error.code)
+      else setTimeout(() => this.#writeBytes(Math.min(2 * retryMs, maxRetryMs)), retryMs)
+    })
+  }
+
+  /** Continues with the rest of the batch, or with the next. A write of 0 bytes has failed. */
+  #finishWrite(written: number, failure = 'nothing was written'): void {
+    const bytes = this.#unwritten
+    this.#unwritten = noBytes
+    this.lastProgressAt = performance.now()
+    if (written === 0) {
+      this.#dropUnwritten(bytes.length, failure)
+    } else {
+      // A batch of raw output may end within a long line, which the next one continues.
+      this.#endsInPartialLine = written < bytes.length && bytes[written - 1] !== newline
+      if (written < bytes.length) {
+        this.#unwritten = bytes.subarray(written)
+        this.#writeBytes()
         return
       }
-      const bytes = this.#unwritten
-      this.#unwritten = noBytes
-      this.lastProgressAt = performance.now()
-      if (error !== null || written === 0) {
-        this.#dropUnwritten(bytes.length, error?.code ?? 'nothing was written')
-      } else {
-        // A batch of raw output may end within a long line, which the next one continues.
-        this.#endsInPartialLine = written < bytes.length && bytes[written - 1] !== newline
-        if (written < bytes.length) {
-          this.#unwritten = bytes.subarray(written)
-          return this.#writeBytes()
-        }
-        this.#reportLosses()
-      }
-      this.#switchFile()
-      this.#writeBuffered()
-    })
+      this.#reportLosses()
+    }
+    this.#switchFile()
+    this.#writeBuffered()
   }
 
   /** Counts the lines in the last `byteCount` bytes of the batch. A lost report is due again. */
@@ -291,6 +315,7 @@ export class LineWriter implements LostLineCounter, WriteProgress {
     closeFile(this.#fd)
     this.#fd = this.#nextFd
     this.#nextFd = undefined
+    this.#isRegularFile = isRegularFile(this.#fd)
     this.#endsInPartialLine = endsInPartialLine(this.#fd, this.#path)
   }
 }

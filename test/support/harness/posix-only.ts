@@ -40,6 +40,7 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
     /^--single reload: logs once how many responses are left to the kernel/,
   ],
   'memory files (memfd_create)': [/^library: a preload can read the files of a stack trace/],
+  RWF_NOWAIT: [/^log: a lone line wakes no thread/],
   'socket filters': [/^stop: a client that connects meanwhile is served or refused/],
   'news of a client that has ended its side (POLLRDHUP)': [
     /^skipGone: HTTP clients that reset or gave up in the backlog are skipped/,

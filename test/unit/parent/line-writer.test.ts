@@ -11,14 +11,20 @@ import {
 } from '../../../src/parent/reporting/line-writer.js'
 import { openOnStderr, wrapExternalLogger } from '../../../src/parent/reporting/log.js'
 import { waitForSlowReaders } from '../../../src/parent/reporting/log-flush.js'
+import { binding } from '../../../src/system/binding.js'
+import { negatedErrno } from '../../../src/system/errno.js'
 import { exitImmediately } from '../../../src/system/processes/process.js'
 import { FakeClock } from '../../support/harness/fake-clock.js'
+import fc from '../../support/harness/fast-check.js'
 import { replaceProperties } from '../../support/harness/replace.js'
 import { hasSettled } from './fakes.js'
 
 type WriteCallback = (error: { code: string } | null, written?: number) => void
 
-/** Replaces the file system calls. An asynchronous write stays in flight until `complete`. */
+/**
+ * Replaces the file system calls. An asynchronous write stays in flight until `complete`.
+ * `writeNoWait` takes its results from `noWaitResults`, and is unsupported if there are none.
+ */
 function fakeDisk(t: Test) {
   const files: Record<number, string> = {}
   const closed: number[] = []
@@ -32,6 +38,14 @@ function fakeDisk(t: Test) {
   })
   replaceProperties(t, fs, { writeSync: append })
   replaceProperties(t, fs, { close: (fd: number) => closed.push(fd) })
+  const noWaitResults: number[] = []
+  replaceProperties(t, binding, {
+    writeNoWait: (fd: number, bytes: Buffer) => {
+      const result = Math.min(noWaitResults.shift() ?? negatedErrno('ENOTSUP'), bytes.length)
+      if (result > 0) append(fd, bytes.subarray(0, result))
+      return result
+    },
+  })
   /** Completes the write in flight: fully, with a number of bytes, or with an errno. */
   const complete = (result?: number | string) => {
     const [write, ...others] = inFlight.splice(0)
@@ -43,7 +57,7 @@ function fakeDisk(t: Test) {
   const completeAll = () => {
     while (inFlight.length > 0) complete()
   }
-  return { files, closed, inFlight, complete, completeAll }
+  return { files, closed, inFlight, noWaitResults, complete, completeAll }
 }
 
 /** A writer on fd 10 that reports its losses in the file, as a log does. */
@@ -71,6 +85,83 @@ for (const [title, results, file, lost] of writeResults) {
     t.strictSame([disk.files[10], writer.droppedLines], [file, lost])
   })
 }
+
+const all = Number.POSITIVE_INFINITY
+
+/** A writer on a pipe. Each line of `writeLone` comes after a pause. */
+function openPipeWriter(t: Test, isFile = (_fd: number) => false) {
+  const clock = new FakeClock(t)
+  replaceProperties(t, fs, { fstatSync: (fd: number) => ({ isFile: () => isFile(fd), size: 0 }) })
+  const { writer, disk } = openWriter(t)
+  const writeLone = (line: string) => {
+    clock.now += 1
+    writer.write(line)
+  }
+  return { clock, writer, disk, writeLone }
+}
+
+// biome-ignore format: one row a line
+const loneLines: [title: string, noWait: number[], inThread: string[], file: string, threadWrites: number][] = [
+  ['needs no thread', [all, all], [], 'one\ntwo\n', 0],
+  ['that is written in part is finished by a thread', [2, all], [], 'one\ntwo\n', 1],
+  ['waits in a thread if the pipe is full', [negatedErrno('EAGAIN'), all], [], 'one\ntwo\n', 1],
+  ['always takes a thread once RWF_NOWAIT has failed', [negatedErrno('ENOTSUP'), all], [], 'one\ntwo\n', 2],
+  ['that is lost is reported', [negatedErrno('EPIPE')], ['EPIPE'], 'two\nlost 1: EPIPE\n', 3],
+  ['whose rest is lost is terminated', [2, all], ['EIO'], 'on\ntwo\nlost 1: EIO\n', 2],
+]
+for (const [title, noWait, inThread, file, threadWrites] of loneLines) {
+  test(`LineWriter: a lone line ${title}`, async (t) => {
+    const { writer, disk, writeLone } = openPipeWriter(t)
+    disk.noWaitResults.push(...noWait)
+    let count = 0
+    for (const line of ['one\n', 'two\n']) {
+      writeLone(line)
+      for (; writer.isWriting; count++) disk.complete(inThread[count])
+    }
+    t.strictSame([disk.files[10], count], [file, threadWrites])
+  })
+}
+
+test('LineWriter: a burst, a line above 4 KiB and a regular file take a thread', async (t) => {
+  const { writer, disk, writeLone } = openPipeWriter(t, (fd) => fd === 11)
+  disk.noWaitResults.push(all, all, all)
+  const takesThread = (write: () => void) => {
+    write()
+    const { isWriting } = writer
+    disk.completeAll()
+    return isWriting
+  }
+  t.notOk(takesThread(() => writeLone(`${'x'.repeat(4_095)}\n`)))
+  t.ok(takesThread(() => writer.write('burst\n')))
+  t.ok(takesThread(() => writeLone(`${'x'.repeat(4_096)}\n`)))
+  writer.switchToFile(11)
+  t.ok(takesThread(() => writeLone('file\n')))
+})
+
+test('LineWriter: lines stay whole and in order, however writes are split and timed', async (t) => {
+  const { clock, writer, disk } = openPipeWriter(t)
+  const size = fc.integer({ min: 1, max: 12 })
+  const step = fc.record({
+    pauseMs: fc.constantFrom(0, 1),
+    noWait: fc.oneof(size, fc.constant(negatedErrno('EAGAIN'))),
+    inThread: fc.array(size, { maxLength: 3 }),
+  })
+  const isIntact = fc.property(fc.array(step), (steps) => {
+    disk.files[10] = ''
+    for (const [i, { pauseMs, noWait, inThread }] of steps.entries()) {
+      clock.now += pauseMs
+      disk.noWaitResults.splice(0, all, noWait)
+      writer.write(`line ${i}\n`)
+      for (const bytes of inThread) {
+        const [write] = disk.inFlight
+        if (write !== undefined) disk.complete(Math.min(bytes, write.bytes.length))
+      }
+    }
+    disk.completeAll()
+    return disk.files[10] === steps.map((_, i) => `line ${i}\n`).join('')
+  })
+  t.doesNotThrow(() => fc.assert(isIntact))
+})
 
 test('LineWriter: repeats its report of lost lines only if that report was lost too', async (t) => {
   const { writer, disk } = openWriter(t)

@@ -12,6 +12,7 @@ import { openPipePair } from '../../../src/parent/kids/spawn/pipes.js'
 import { binding } from '../../../src/system/binding.js'
 import { close, write as writeBytes } from '../../../src/system/descriptors.js'
 import { FakeClock, pollUntil, runTurns } from '../../support/harness/fake-clock.js'
+import { replaceProperties } from '../../support/harness/replace.js'
 import { hasSettled, trackPipes } from './fakes.js'
 
 /** A started pipe whose kid is this test. Each chunk takes `costMs` on the fake clock. */
@@ -38,6 +39,14 @@ function openOutput(t: Test, clock: FakeClock, costMs = 0, events: Partial<Outpu
   return { pipe, chunks, write, exit, countOpenEnds }
 }
 
+/** The time budget is shared by all pipes, so an earlier test may have used a part of it. */
+async function refillBudget(t: Test, clock: FakeClock): Promise<void> {
+  const { chunks, write } = openOutput(t, clock, 2)
+  write(1)
+  await pollUntil(() => chunks.length > 0)
+  await runTurns()
+}
+
 test('OutputPipe: reads small chunks in one turn, and closes at the end of the output', async (t) => {
   const clock = new FakeClock(t)
   const { pipe, chunks, write, exit, countOpenEnds } = openOutput(t, clock)
@@ -57,6 +66,7 @@ for (const [costMs, chunksPerTurn, pauseMs] of [
 ] as const) {
   test(`OutputPipe: with chunks that take ${costMs} ms, it pauses for ${pauseMs} ms after 2 ms of work`, async (t) => {
     const clock = new FakeClock(t)
+    await refillBudget(t, clock)
     const { pipe, chunks, write } = openOutput(t, clock, costMs)
     write(4_096)
     await pollUntil(() => chunks.length > 0)
@@ -80,6 +90,23 @@ test('OutputPipe: all kids share one time budget per turn, and a short read caus
   t.equal(countChunks(), 1)
   await pollUntil(() => countChunks() === 2)
   t.equal(clock.timerCount, 0)
+})
+
+test('OutputPipe: lone lines need an immediate only once they have used up the budget', async (t) => {
+  const { chunks, write } = openOutput(t, new FakeClock(t), 0.25)
+  const original = setImmediate
+  let immediates = 0
+  replaceProperties(t, globalThis, {
+    setImmediate: (callback: () => void) => {
+      immediates++
+      return original(callback)
+    },
+  })
+  for (let count = 1; count <= 16; count++) {
+    write(10)
+    await pollUntil(() => chunks.length === count)
+  }
+  t.equal(immediates, 2)
 })
 
 test('OutputPipe: does not pause once the kid is dead', async (t) => {
