@@ -150,6 +150,7 @@ function commandsOf(
     case 'before':
     case 'fifo':
     case 'inherit':
+    case 'log-pipe':
     case 'own-log':
       return {
         start: [
@@ -283,7 +284,9 @@ export async function startApp(
   }
 
   const prefix = spec.link === undefined ? [] : ['nsenter', ...spec.link.near]
-  if (spec.logsToFile) prefix.push('sh', '-c', `exec "$0" "$@" >>${outputName} 2>&1`)
+  // `cat` is no descendant of the server, so its CPU time does not count. It exits at EOF.
+  const output = server === 'log-pipe' ? `> >(cat >>${outputName} <&0 &)` : `>>${outputName}`
+  if (spec.logsToFile) prefix.push('bash', '-c', `exec "$0" "$@" ${output} 2>&1`)
   if (client !== undefined) mkdirSync(env.PM2_HOME)
   const startedAt = performance.now()
   const programs = ports.map((each) =>

@@ -10,6 +10,7 @@ export const serverNames = {
   before: 'preforkd, other build',
   fifo: 'preforkd with fifo',
   inherit: 'preforkd, inherited stdout',
+  'log-pipe': 'preforkd, log on a pipe',
   'own-log': 'preforkd, own log file',
   'cluster-rr': 'node:cluster',
   'cluster-none': 'SCHED_NONE',

@@ -96,6 +96,7 @@ export const releases = {
 
 export const ordinaryServers: readonly Server[] = [
   ...measuredServers.filter((server) => server !== 'watt'),
+  'log-pipe',
   'inherit',
   'own-log',
 ]

@@ -49,6 +49,7 @@ const styles: Record<Server, { readonly color: string; readonly marker: string }
   minimal: cross,
   fifo: cross,
   inherit: cross,
+  'log-pipe': cross,
   'own-log': cross,
   default: cross,
   handler: cross,
