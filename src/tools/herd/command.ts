@@ -1,6 +1,6 @@
 /**
- * `preforkd herd`: runs the thundering herd lab and prints its tables. With --out it also writes
- * the records and a report.
+ * `preforkd herd`: runs the thundering herd lab and prints its tables, or JSON. With --out it also
+ * writes the records and a report.
  */
 
 import { appendFileSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
@@ -11,6 +11,7 @@ import type { HerdFlags } from './flags.js'
 import { checkSystemLimits, parseLabOptions } from './lab/lab-options.js'
 import { type Progress, runLab } from './lab.js'
 import type { ResultLine, RunLine } from './results.js'
+import { buildLabResult } from './show/lab-result.js'
 import { checkReportDirectory } from './show/own-files.js'
 import { writeReport } from './show/write-report.js'
 import { formatTables } from './text-tables.js'
@@ -50,7 +51,7 @@ export async function runHerd(flagValues: HerdFlags): Promise<number> {
   } finally {
     progress.end()
     process.off('SIGINT', onInterrupt).off('SIGTERM', onInterrupt)
-    outputResults(lines, flagValues.out, interruptController.signal.aborted)
+    outputResults(lines, flagValues, interruptController.signal.aborted)
   }
   return exitCodes.stopped
 }
@@ -58,15 +59,15 @@ export async function runHerd(flagValues: HerdFlags): Promise<number> {
 /** Prints and writes the results so far, even after an interruption or a failure. */
 function outputResults(
   lines: readonly ResultLine[],
-  out: string | undefined,
+  { out, json }: HerdFlags,
   isInterrupted: boolean,
 ): void {
   const [run, ...others] = lines
   if (run?.type !== 'run') return
-  process.stdout.write(`${formatTables(lines)}\n`)
+  const allLines: [RunLine, ...ResultLine[]] = [run, ...others]
+  process.stdout.write(`${json ? JSON.stringify(buildLabResult(allLines)) : formatTables(lines)}\n`)
   if (isInterrupted) process.stderr.write('preforkd herd: interrupted; the results are partial\n')
   if (out === undefined) return
-  const allLines: [RunLine, ...ResultLine[]] = [run, ...others]
   process.stderr.write(`preforkd herd: report written to ${writeReport(out, allLines)}\n`)
 }
 

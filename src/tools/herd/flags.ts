@@ -11,7 +11,7 @@ import { loadShapes } from './load-shapes.js'
 import { strategies } from './strategies.js'
 
 /** The raw flag values from the command line. */
-export type HerdFlags = LabFlags & { readonly out?: string }
+export type HerdFlags = LabFlags & { readonly out?: string; readonly json?: boolean }
 
 /** Creates the subcommand. `onFlags` receives the raw flag values. */
 export function herdCommand(onFlags: (flagValues: HerdFlags) => void): Command {
@@ -28,6 +28,7 @@ export function herdCommand(onFlags: (flagValues: HerdFlags) => void): Command {
     ['--rate <N>', `For open and stall: connections per second (default: ${labDefaults.rate}).`],
     ['--seed <N>', 'Seed for the order of strategies and for arrivals (default: random, and printed).'],
     ['--out <DIR>', 'Directory for results.jsonl, report.html and plots; without it, no files are written.'],
+    ['--json', 'Print the results as one JSON object instead of tables.'],
     ['--quick', 'A short run that finishes within a minute.'],
   ]
   const command = new Command('herd')

@@ -18,7 +18,7 @@ export const strategies = [
   { name: 'accept', kind: 'lab', description: 'every kid blocks in accept' },
   { name: 'poll', kind: 'lab', description: 'every kid waits with poll, then accepts' },
   { name: 'epoll', kind: 'lab', description: 'every kid waits with level-triggered epoll, then accepts' },
-  { name: 'epollexclusive', kind: 'lab', description: 'the same with EPOLLEXCLUSIVE' },
+  { name: 'epollexclusive', kind: 'lab', description: 'every kid waits with epoll and EPOLLEXCLUSIVE, then accepts' },
   { name: 'reuseport', kind: 'lab', description: 'a listener for each kid, by SO_REUSEPORT' },
   { name: 'flock', kind: 'lab', description: 'a file lock held around a blocking accept' },
   { name: 'command', kind: 'lab', description: 'a parent orders one idle kid at a time to accept' },

@@ -294,7 +294,8 @@ function formatWarnings(lines: readonly ResultLine[]): string[] {
   })
 }
 
-function formatUnavailable(lines: readonly ResultLine[]): string[] {
+/** One sentence for each strategy that could not run. */
+export function formatUnavailable(lines: readonly ResultLine[]): string[] {
   return lines
     .filter((line) => line.type === 'unavailable')
     .map(({ strategy, reason }) => `${strategy} was skipped: ${reason}`)

@@ -5,6 +5,7 @@
 
 import { Command } from 'commander'
 import { UsageError } from '../../common/errors.js'
+import type { HerdFlags } from './flags.js'
 
 /** The subcommand that the user chose, with its raw arguments. */
 export type ViewRequest =
@@ -56,7 +57,10 @@ but waiting for a core. Showing the queues of another user's processes requires 
 }
 
 /** `herd` has these flags too, and takes them if they come before the name of the subcommand. */
-export function readFlag(command: Command, name: 'out' | 'seconds'): string | undefined {
+export function readFlag<Name extends keyof HerdFlags>(
+  command: Command,
+  name: Name,
+): HerdFlags[Name] {
   return command.getOptionValue(name) ?? command.parent?.getOptionValue(name)
 }
 

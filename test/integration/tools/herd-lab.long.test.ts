@@ -104,6 +104,17 @@ test('herd benchmark: context switches grow with the number of kids only for pol
   t.ok(existsSync(join(outDirectory, 'report.html')))
 })
 
+test('herd --json: prints one object, with the records that --out saves', async (t) => {
+  const out = shortTempDirectory(t)
+  const size = ['--shapes', 'trickle', '--kids', '8', '--rounds', '1', '--seconds', '0.1']
+  const run = new CliRun(t, ['herd', '--json', '--strategies', 'accept', ...size, '--out', out])
+  t.equal(await run.end(t, timeoutMs), 0)
+  const { verdict, strategies, records } = JSON.parse(run.stdout)
+  t.match(verdict, /^Verdict: with 8 idle kids/)
+  t.match(strategies, [{ strategy: 'accept', kids: 8, switchesPerConnection: { median: Number } }])
+  t.strictSame(records, readResultLines(out))
+})
+
 test('herd benchmark: on SIGINT, prints and saves the results so far', async (t) => {
   const outDirectory = shortTempDirectory(t)
   const loadArgs = [

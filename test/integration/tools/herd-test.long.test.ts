@@ -35,10 +35,14 @@ async function startCluster(
   return server
 }
 
-async function runTest(t: Test, ...args: string[]): Promise<string> {
-  const run = new CliRun(t, ['herd', 'test', ...args])
-  t.equal(await run.end(t, timeoutMs), 0, `exit code ${run.stderr}`)
+async function runHerd(t: Test, exitCode: number, ...args: string[]): Promise<string> {
+  const run = new CliRun(t, ['herd', ...args])
+  t.equal(await run.end(t, timeoutMs), exitCode, `exit code ${run.stderr}`)
   return run.stdout
+}
+
+async function runTest(t: Test, ...args: string[]): Promise<string> {
+  return runHerd(t, 0, 'test', ...args)
 }
 
 async function runJson(t: Test, ...args: string[]): Promise<HerdTestResult> {
@@ -70,20 +74,24 @@ t.test('herd test', async (t) => {
     t.notMatch(result.warnings.join(), 'Other clients', 'it recognizes its own connections')
   })
 
-  t.test('herd test: finds a Unix socket that was bound by a relative path', async (t) => {
-    const directory = shortTempDirectory(t)
-    await startCluster(t, 'none', 6, 'ping', { path: 'a.sock' }, directory)
-    const path = join(directory, 'a.sock')
-    const result = await runJson(t, path, '--send', 'PING\\r\\n')
-    t.match(result, { isHerd: true, workers: 6, latencyUs: { p50: Number }, burst: { size: 24 } })
-    await assertCliFails(t, ['herd', 'test', path, '--send', 'PING'], 2, /without a reply: check/)
-  })
+  t.test(
+    'herd test: finds a Unix socket with a relative path, and --strict fails for its herd',
+    async (t) => {
+      const directory = shortTempDirectory(t)
+      await startCluster(t, 'none', 6, 'ping', { path: 'a.sock' }, directory)
+      const path = join(directory, 'a.sock')
+      const args = ['test', path, '--send', 'PING\\r\\n', '--json', '--strict']
+      const result = JSON.parse(await runHerd(t, 5, ...args))
+      t.match(result, { isHerd: true, workers: 6, latencyUs: { p50: Number }, burst: { size: 24 } })
+      await assertCliFails(t, ['herd', 'test', path, '--send', 'PING'], 2, /without a reply: check/)
+    },
+  )
 
   for (const strategy of ['reuseport', 'preforkd'] as const) {
     t.test(`herd test: finds the workers of ${strategy}, and no herd`, async (t) => {
       const herd = await startHerd(strategy, 4, new AbortController().signal)
       t.teardown(() => herd.stop())
-      const { isHerd, workerPids } = await runJson(t, `${herd.port}`, '--send', '\\x00')
+      const { isHerd, workerPids } = await runJson(t, `${herd.port}`, '--send', '\\x00', '--strict')
       t.equal(isHerd, false)
       t.strictSame([...workerPids].sort(), [...herd.kidPids].sort())
     })
@@ -98,6 +106,14 @@ t.test('herd test', async (t) => {
     t.has(result, { isHerd: null, workers: 1, latencyUs: null })
     t.match(result.verdict, 'single worker')
     t.match(result.warnings.join(), /Other clients had 1 .*carried no request/)
+  })
+
+  t.test('herd test --strict: has an exit code for no verdict, and still prints it', async (t) => {
+    const port = await freePort()
+    await startCluster(t, 'none', 0, 'http', { host, port })
+    // `herd` has --json too, and takes it if it comes first.
+    const output = await runHerd(t, 6, '--json', 'test', `${port}`, '--strict')
+    t.equal(JSON.parse(output).isHerd, null)
   })
 
   for (const [kind, waiters, verdict] of [

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { exitCodes, UsageError } from '../../../common/errors.js'
 import { checkReportDirectory } from '../show/own-files.js'
 import { writePage } from '../show/write-report.js'
-import type { HerdTestFlags } from './flags.js'
+import { type HerdTestFlags, strictExitCodes } from './flags.js'
 import { findListener } from './listener.js'
 import { observeServer } from './observe.js'
 import { buildTestPlots } from './plots.js'
@@ -18,7 +18,8 @@ import { parseTarget } from './target.js'
  * Runs the test and resolves to the exit code.
  * @throws UsageError or SystemError
  */
-export async function runHerdTest({ address, send, out, json }: HerdTestFlags): Promise<number> {
+export async function runHerdTest(flags: HerdTestFlags): Promise<number> {
+  const { address, send, out, json, strict } = flags
   if (process.platform !== 'linux') {
     throw new UsageError(
       `herd test requires the /proc of Linux, which ${process.platform} does not have`,
@@ -40,5 +41,7 @@ export async function runHerdTest({ address, send, out, json }: HerdTestFlags): 
     const path = writePage(out, renderResult(result, plots), plots)
     process.stderr.write(`preforkd herd: report written to ${path}\n`)
   }
-  return exitCodes.stopped
+  if (!strict) return exitCodes.stopped
+  if (result.isHerd === null) return strictExitCodes.noVerdict
+  return result.isHerd ? strictExitCodes.herd : strictExitCodes.noHerd
 }

@@ -8,8 +8,12 @@ export interface HerdTestFlags {
   readonly address: string
   readonly send?: string
   readonly out?: string | undefined
-  readonly json?: boolean
+  readonly json?: boolean | undefined
+  readonly strict?: boolean
 }
+
+/** The exit codes of `--strict`. They differ from those of all errors. */
+export const strictExitCodes = { noHerd: 0, herd: 5, noVerdict: 6 } as const
 
 /** Creates the `test` subcommand of `herd`. */
 export function herdTestCommand(onFlags: (flags: HerdTestFlags) => void): Command {
@@ -24,19 +28,24 @@ export function herdTestCommand(onFlags: (flags: HerdTestFlags) => void): Comman
     )
     .option('--out <DIR>', 'Directory for report.html and its plots.')
     .option('--json', 'Print the result as one JSON object.')
+    .option(
+      '--strict',
+      `Exit with ${strictExitCodes.herd} for a herd, and with ${strictExitCodes.noVerdict} if the test cannot tell.`,
+    )
     .addHelpText(
       'after',
       `
 ADDRESS is an http:// URL, a PORT, [tcp://]HOST:PORT or the path of a Unix socket.
 The server may be written in any language. It gets fewer than 600 connections,
 at most 64 at a time, within 15 s. Run this as the server's user or as root.
-Every verdict exits with 0. Linux only.`,
+Without --strict, every verdict exits with 0. Linux only.`,
     )
     .action(
       (address: string | undefined, flags: Omit<HerdTestFlags, 'address'>, command: Command) => {
         const description = 'the address of a server, such as http://localhost:8000/'
         onFlags({
           ...flags,
+          json: readFlag(command, 'json'),
           out: readFlag(command, 'out'),
           address: singleArgument(address, command.args, 'test', description),
         })

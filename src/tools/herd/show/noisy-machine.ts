@@ -18,5 +18,5 @@ export function noisyMachineWarning(lines: readonly ResultLine[]): string | unde
   const { median } = summarize(otherCpuShares)
   if (median <= maxOtherProcessesCpuShare) return undefined
   const share = Math.round(100 * median)
-  return `The machine was too busy to measure: other programs used ${share} % of its cores. Run this again when it is idle.`
+  return `The machine was too busy to measure: other programs used ${share} % of its cores. The counts of context switches still hold, but a herd may look smaller than it is. For the times, run this again when the machine is idle.`
 }

@@ -42,15 +42,26 @@ export function renderPlots(plots: readonly NamedPlot[]): string {
   return renderElement('div', { class: 'plots' }, ...figures)
 }
 
-/** Renders a small table of plain text. Its first row and its first column are headings. */
-export function renderSummaryTable([titles, ...rows]: readonly (readonly string[])[]): string {
+/**
+ * Renders a small table of plain text. Its first row and its first column are headings.
+ * `explanations` has a line to show below each row's heading.
+ */
+export function renderSummaryTable(
+  [titles, ...rows]: readonly (readonly string[])[],
+  explanations: readonly string[] = [],
+): string {
   if (titles === undefined) return ''
   const head = titles.map((title) => renderElement('th', { scope: 'col' }, escapeXml(title)))
-  const body = rows.map(([name = '', ...cells]) =>
+  const body = rows.map(([name = '', ...cells], i) =>
     renderElement(
       'tr',
       {},
-      renderElement('th', { scope: 'row' }, escapeXml(name)),
+      renderElement(
+        'th',
+        { scope: 'row' },
+        escapeXml(name),
+        explanations[i] ? renderElement('small', {}, escapeXml(explanations[i])) : '',
+      ),
       ...cells.map((cell) => renderElement('td', {}, escapeXml(cell))),
     ),
   )

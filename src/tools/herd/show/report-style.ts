@@ -34,6 +34,7 @@ td small,td i{display:block;color:var(--soft);font-size:.92em;font-style:normal;
 td i{color:var(--c3)}td i.open{color:var(--soft);font-style:italic}
 td.none{color:var(--soft)}
 .summary{max-width:46rem}.summary table{font-size:.95rem}.summary th,.summary td{padding:6px 12px}
+.summary th small{display:block;min-width:11em;color:var(--soft);font-weight:400;white-space:normal}
 dl.words dt{font-weight:600}dl.words dd{margin:0 0 .35em 1.2em}
 code{font:.92em ui-monospace,monospace;overflow-wrap:anywhere}
 @media print{body{background:none}figure,.wide{break-inside:avoid}}

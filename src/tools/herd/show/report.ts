@@ -4,7 +4,7 @@ import { pluralize } from '../../../common/format.js'
 import { loadShapes } from '../load-shapes.js'
 import { hasConsecutiveRounds } from '../plan.js'
 import type { ResultLine, RunLine } from '../results.js'
-import { baselineStrategy, strategies } from '../strategies.js'
+import { baselineStrategy, strategies, strategyByName } from '../strategies.js'
 import { groupMeasurements, type MeasurementGroup } from './aggregate.js'
 import { describeMissingMeasurements } from './missing-measurements.js'
 import { paragraph, renderFacts, renderPage, renderPlots, renderSummaryTable } from './page.js'
@@ -18,10 +18,12 @@ import { buildVerdict, type Verdict } from './verdict.js'
 export function renderReport([run, ...rest]: readonly [RunLine, ...ResultLine[]]): string {
   const cells = groupMeasurements(rest)
   const tables = renderTables(cells, !hasConsecutiveRounds(run.options))
+  const verdict = buildVerdict([run, ...rest])
   const body = [
     renderElement('h1', {}, 'Thundering herd: who wakes for a connection'),
     renderMachineInfo(run),
-    renderVerdict(buildVerdict([run, ...rest])),
+    renderVerdict(verdict),
+    renderOtherStrategies(run, verdict),
     renderIncompleteWarning(run, rest),
     ...buildPlots(rest).map((group) => renderPlotGroup(group, cells)),
     renderElement('h2', {}, 'Figures'),
@@ -34,12 +36,30 @@ export function renderReport([run, ...rest]: readonly [RunLine, ...ResultLine[]]
   return renderPage(`Thundering herd, ${run.startedAt}`, body)
 }
 
-function renderVerdict({ caption, rows, warning }: Verdict): string {
+function renderVerdict({ caption, findings, rows, warning }: Verdict): string {
   const headline =
     warning === undefined
       ? paragraph(caption, { class: 'verdict' })
       : paragraph(warning, { class: 'care' }) + paragraph(caption)
-  return headline + renderSummaryTable(rows)
+  const explanations = findings.map(({ cell }) => strategyByName(cell.strategy).description)
+  return headline + renderSummaryTable(rows, explanations)
+}
+
+/** Explains the strategies that the verdict omits, before the warnings and plots name them. */
+function renderOtherStrategies({ options }: RunLine, { findings }: Verdict): string {
+  const others = options.strategies.filter(
+    (name) => !findings.some(({ cell }) => cell.strategy === name),
+  )
+  if (others.length === 0) return ''
+  return paragraph('These strategies have no verdict:') + renderWords(others.map(strategyByName))
+}
+
+function renderWords(words: readonly { name: string; description: string }[]): string {
+  const entries = words.map(
+    ({ name, description }) =>
+      renderElement('dt', {}, escapeXml(name)) + renderElement('dd', {}, escapeXml(description)),
+  )
+  return renderElement('dl', { class: 'words' }, ...entries)
 }
 
 function renderMachineInfo({
@@ -175,7 +195,12 @@ function isUnreliable({
 function renderMethodology({ options }: RunLine, rest: readonly ResultLine[]): string[] {
   const unavailableLines = rest.filter((line) => line.type === 'unavailable')
   const unavailableItems = unavailableLines.map(({ strategy, reason }) =>
-    renderElement('li', {}, renderElement('b', {}, escapeXml(strategy)), escapeXml(`: ${reason}`)),
+    renderElement(
+      'li',
+      {},
+      renderElement('b', {}, escapeXml(strategy)),
+      escapeXml(` (${strategyByName(strategy).description}): ${reason}`),
+    ),
   )
   return [
     renderElement('h2', {}, 'Method'),
@@ -207,15 +232,7 @@ function renderMethodology({ options }: RunLine, rest: readonly ResultLine[]): s
       ? ''
       : renderElement('h2', {}, 'Left out') + renderElement('ul', {}, ...unavailableItems),
     renderElement('h2', {}, 'Words'),
-    renderElement(
-      'dl',
-      { class: 'words' },
-      ...[...strategies, ...loadShapes].map(
-        ({ name, description }) =>
-          renderElement('dt', {}, escapeXml(name)) +
-          renderElement('dd', {}, escapeXml(description)),
-      ),
-    ),
+    renderWords([...strategies, ...loadShapes]),
     renderElement(
       'footer',
       {},

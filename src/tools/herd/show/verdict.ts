@@ -14,15 +14,17 @@ import { noisyMachineWarning } from './noisy-machine.js'
 import { formatMicroseconds } from './plots/scales.js'
 import { formatSummaryTable, wrapText } from './terminal.js'
 
-/** The findings of a run, as plain text. */
+/** The findings of a run, and their presentation as plain text. */
 export interface Verdict {
   readonly caption: string
-  /** The titles, and a row per strategy. Empty if the run is too small. */
+  readonly findings: readonly Finding[]
+  /** The titles, and a row per finding. Empty if the run is too small. */
   readonly rows: readonly (readonly string[])[]
   readonly warning: string | undefined
 }
 
-interface Finding {
+/** Whether a strategy has a herd. */
+export interface Finding {
   readonly herd: 'yes' | 'partly' | 'no' | 'unknown'
   /** The measurements at the compared pool size. */
   readonly cell: MeasurementGroup
@@ -60,13 +62,14 @@ export function buildVerdict(lines: readonly ResultLine[]): Verdict {
   const subject = findings.find(({ cell }) => cell.strategy === 'preforkd') ?? findings[0]
   if (subject === undefined) {
     const caption = `This run is too small for a verdict: it requires trickle or sweep with ${minKids} kids or more.`
-    return { caption, rows: [], warning }
+    return { caption, findings, rows: [], warning }
   }
   const isCold = lines.some((line) => line.type === 'run' && line.options.quick)
   const columns = [...countColumns, ...(isBusy ? [] : buildTimeColumns(cells, isCold))]
   const caption = describeComparison(subject, findings)
   return {
     caption: isCold && !isBusy ? `${caption} ${coldCpuNote}` : caption,
+    findings,
     rows: [
       columns.map(({ title }) => title),
       ...findings.map((finding) => columns.map(({ text }) => text(finding))),

@@ -110,12 +110,14 @@ export function drawLinePlot(plot: LinePlot): Plot {
       renderLabel(labelX, (heights[i] as number) + 4, name),
     )
   })
+  const hasErrorBars = series.some(({ errorRanges = [] }) => errorRanges.length > 0)
+  const key = hasErrorBars ? drawErrorBarKey() : ''
   return {
     title,
     description,
     width: plotWidth,
     height: plotHeight,
-    body: drawAxes(plotArea, x, y, axisTitles) + seriesElements.join(''),
+    body: drawAxes(plotArea, x, y, axisTitles) + key + seriesElements.join(''),
   }
 }
 
@@ -141,6 +143,13 @@ function drawSwatch(y: number): string {
 /** Draws an error bar from the minimum to the maximum over all rounds. */
 export function drawErrorBar([x1, y1]: Point, [x2, y2]: Point, offsetPx = 0): string {
   return renderElement('line', { class: 'range', x1: x1 + offsetPx, y1, x2: x2 + offsetPx, y2 })
+}
+
+/** Says what the error bars mean, next to a sample, above the top right corner of the plot. */
+export function drawErrorBarKey(): string {
+  const [x, y] = [plotWidth - 140, plotArea.top - 11]
+  const sample = renderElement('g', { class: 'c-other' }, drawErrorBar([x, y - 10], [x, y + 2]))
+  return sample + renderLabel(x + 7, y, 'bars: range of rounds', { class: 'soft small' })
 }
 
 /** Inserts corner points so that each value holds until the next one. */

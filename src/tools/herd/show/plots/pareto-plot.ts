@@ -1,7 +1,7 @@
 /** Plots CPU time per connection against p99 latency. Lower left is better. */
 
 import { commonMetrics, type MeasurementGroup, summarizeMetric } from '../aggregate.js'
-import { drawErrorBar, plotArea } from './line-plot.js'
+import { drawErrorBar, drawErrorBarKey, plotArea } from './line-plot.js'
 import { drawAxes, emptyPlot, layOutLabels, type Plot, plotWidth } from './plot.js'
 import { formatMicroseconds, logScale } from './scales.js'
 import { renderElement, renderLabel, renderPath } from './svg.js'
@@ -67,7 +67,7 @@ export function drawParetoPlot(cells: readonly MeasurementGroup[], title: string
     description,
     width: plotWidth,
     height: 334,
-    body: frame + frontPath + pointElements.join(''),
+    body: frame + drawErrorBarKey() + frontPath + pointElements.join(''),
   }
 }
 

@@ -80,8 +80,14 @@ export function drawAxes(box: PlotArea, x: Scale, y: Scale, names: AxisTitles): 
       parts.push(renderLabel(tickX, bottom + 15, text, { class: 'soft middle small' }))
   }
   parts.push(renderElement('path', { class: 'axis', d: `M${left} ${top}V${bottom}H${right}` }))
-  parts.push(renderLabel((left + right) / 2, bottom + 32, names.x, { class: 'soft middle small' }))
-  parts.push(renderLabel(10, top - 11, names.y, { class: 'soft small' }))
+  const titleOf = (name: string, scale: Scale) =>
+    scale.isLogarithmic ? `${name} (log scale)` : name
+  parts.push(
+    renderLabel((left + right) / 2, bottom + 32, titleOf(names.x, x), {
+      class: 'soft middle small',
+    }),
+  )
+  parts.push(renderLabel(10, top - 11, titleOf(names.y, y), { class: 'soft small' }))
   return parts.join('')
 }
 

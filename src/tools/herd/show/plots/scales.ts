@@ -10,6 +10,7 @@ export interface Scale {
   /** Converts a value to a pixel position, clamped to the ends of the axis. */
   toPixel(value: number): number
   readonly ticks: readonly Tick[]
+  readonly isLogarithmic?: boolean
 }
 
 interface Tick {
@@ -68,6 +69,7 @@ export function logScale(
   if (low === high) [low, high] = [low / 2, high * 2]
   const [bottom, top] = [Math.log(low), Math.log(high)]
   return {
+    isLogarithmic: true,
     ticks:
       (tickValues ?? []).length > 0
         ? createTicks(tickValues ?? [], low, high, format)

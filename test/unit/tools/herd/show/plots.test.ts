@@ -155,6 +155,18 @@ t.test('switches plot: no line crosses pool sizes that were not measured', async
   t.strictSame(textLabels(epoll), ['epoll'])
 })
 
+t.test('plots: mark their logarithmic axes, and have a key if they have error bars', async (t) => {
+  const logAxesByKind: Record<string, number> = { switches: 2, latency: 2, cost: 2 }
+  for (const [file, plot] of buildPlots(sampleRun()).flatMap(({ plots }) => plots)) {
+    const svg = draw(plot)
+    const labels = textLabels(svg)
+    const logAxes = labels.filter((label) => label.endsWith(' (log scale)')).length
+    t.equal(logAxes, logAxesByKind[file.split('-')[0] as string] ?? 0, file)
+    const hasBars = findElements(svg, { class: 'range' }).length > 0
+    t.equal(labels.includes('bars: range of rounds'), hasBars, file)
+  }
+})
+
 t.test('switches plot: has a dot per kid count, error bars, and a label per line', async (t) => {
   const lines = [1, 2, 3].flatMap((round) =>
     (['accept', 'epoll'] as const).flatMap((name) =>
@@ -164,8 +176,19 @@ t.test('switches plot: has a dot per kid count, error bars, and a label per line
   const svg = draw(drawContextSwitchPlot(cells(...lines), 'sweep'))
   t.equal(findElements(svg, { class: 'curve' }).length, 2)
   t.equal(findElements(svg, { class: 'dot' }).length, 2 * sweepKidCounts.length)
-  t.equal(findElements(svg, { class: 'range' }).length, 2 * sweepKidCounts.length)
-  for (const text of ['accept', 'epoll', 'kids', 'switches per connection', '1', '64'])
+  t.equal(
+    findElements(svg, { class: 'range' }).length,
+    2 * sweepKidCounts.length + 1,
+    'one is in the key',
+  )
+  for (const text of [
+    'accept',
+    'epoll',
+    'kids (log scale)',
+    'switches per connection (log scale)',
+    '1',
+    '64',
+  ])
     t.ok(textLabels(svg).includes(text), text)
   const [accept, epoll] = ['c0', 'c2'].map((name) => {
     const dots = findElements(findElements(svg, { class: name })[0] as XmlNode, { class: 'dot' })
@@ -330,7 +353,7 @@ t.test('herd plots: markup and invalid characters in names are escaped', async (
   )
   t.equal(findElements(svg, { name: 'script' }).length, 0)
   const shownName = name.replace('\u0000', '\ufffd').replace('\ud800', '\ufffd')
-  t.equal(textLabels(svg).filter((text) => text === shownName).length, 4)
+  t.equal(textLabels(svg).filter((text) => text.startsWith(shownName)).length, 4)
   t.equal(findElements(svg, { name: 'title' })[0]?.text, shownName)
 })
 

@@ -20,7 +20,7 @@ import { parseResults, readResults } from '../../../../../src/tools/herd/show/re
 import { renderReport } from '../../../../../src/tools/herd/show/report.js'
 import { buildVerdict, formatVerdict } from '../../../../../src/tools/herd/show/verdict.js'
 import { writeReport } from '../../../../../src/tools/herd/show/write-report.js'
-import { strategyNames } from '../../../../../src/tools/herd/strategies.js'
+import { strategyByName, strategyNames } from '../../../../../src/tools/herd/strategies.js'
 import { formatTables } from '../../../../../src/tools/herd/text-tables.js'
 import { runViewCommand } from '../../../../../src/tools/herd/view-commands.js'
 import { shortTempDirectory } from '../../../../support/harness/addresses.js'
@@ -64,6 +64,18 @@ t.test('herd report: is complete and loads no external resources', async (t) => 
     'the verdict, a table for each shape, two for the sweep',
   )
   t.match(html.text, 'Node.js v20.20.2 has no listen({ reusePort: true })')
+})
+
+t.test('herd report: explains each strategy before the first plot', async (t) => {
+  const [run, ...lines] = sampleRun()
+  const tooSmall = [sampleMeasurement('accept', 'trickle', 2)]
+  for (const rest of [lines, tooSmall]) {
+    const html = parseReport([run, ...rest])
+    const [firstHeading] = findElements(html, { name: 'h2' })
+    const opening = html.text.slice(0, html.text.indexOf(firstHeading?.text ?? ''))
+    for (const name of run.options.strategies)
+      t.equal(opening.split(name + strategyByName(name).description).length, 2, name)
+  }
 })
 
 t.test('herd report: shows ratios, or "not resolved" if the rounds disagree', async (t) => {
@@ -118,7 +130,7 @@ t.test('herd report: a busy machine gets a warning and a verdict without times',
       sampleMeasurement(name as 'poll', 'trickle', 8, 1, { others: at === 0 ? 0 : others }),
     )
   const busyWarning =
-    'The machine was too busy to measure: other programs used 60 % of its cores. Run this again when it is idle.'
+    'The machine was too busy to measure: other programs used 60 % of its cores. The counts of context switches still hold, but a herd may look smaller than it is. For the times, run this again when the machine is idle.'
   const { warning, rows } = buildVerdict(lines(0.6))
   t.equal(warning, busyWarning)
   t.strictSame(rows[0], ['strategy', 'herd', 'kids', 'switches', 'range'])
@@ -257,9 +269,13 @@ t.test('herd report: opens with the table that ends the terminal output', async 
   t.ok(formatTables(lines).endsWith(text))
   t.notMatch(text, /.{81}/, 'it fits in 80 columns')
   t.match(text, /^ +reuseport +no .* \d+ ms$/m, 'it shows who waits behind slow connections')
+  const explanations = [
+    '',
+    ...verdict.findings.map(({ cell }) => strategyByName(cell.strategy).description),
+  ]
   t.equal(
     findElements(parseReport(lines), { name: 'table' })[0]?.text,
-    verdict.rows.flat().join(''),
+    verdict.rows.flatMap(([name, ...cells], i) => [name, explanations[i], ...cells]).join(''),
   )
 })
 
