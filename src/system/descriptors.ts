@@ -81,7 +81,7 @@ export const { accept, poll, read, shutdownWrite, write, writeText } = binding
 /**
  * Writes what fits now, without setting O_NONBLOCK, which other processes would share. Returns the
  * number of bytes, or undefined after an error. Linux supports this for sockets, and since 6.4 for
- * unnamed pipes. Never throws.
+ * pipes, unless they were opened by a path. Never throws.
  */
 export function writeNoWait(fd: number, bytes: Uint8Array): number | undefined {
   const result = withAddonFallback(() => binding.writeNoWait(fd, bytes), -1)

@@ -12,6 +12,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { computePoolLimits } from '../../src/options/parse.js'
+import { close, openPipe } from '../../src/system/descriptors.js'
 import { usableCpus } from '../../src/system/processes/cgroups.js'
 import { readOrEmpty } from '../../src/system/processes/proc.js'
 import { root } from '../docs-generator/pages.js'
@@ -255,6 +256,23 @@ function createProject(packagesFolder: string, spec: AppSpec, port: number): str
   return folder
 }
 
+/**
+ * Opens a pipe whose reader appends to the output file. It is unnamed, like a container's, because
+ * one that is opened by a path does not support RWF_NOWAIT.
+ */
+function openLogPipe(folder: string) {
+  const { readFd, writeFd } = openPipe()
+  const reader = startProgram(['sh', '-c', `exec cat >>${outputName}`], {}, folder, { 0: readFd })
+  close(readFd)
+  return {
+    stdio: { 1: writeFd, 2: writeFd },
+    close(): Promise<void> {
+      close(writeFd)
+      return stopProgram(reader)
+    },
+  }
+}
+
 /** @throws Error with the server's last output, if not all workers listen */
 export async function startApp(
   server: Server,
@@ -284,18 +302,24 @@ export async function startApp(
   }
 
   const prefix = spec.link === undefined ? [] : ['nsenter', ...spec.link.near]
-  // `cat` is no descendant of the server, so its CPU time does not count. It exits at EOF.
-  const output = server === 'log-pipe' ? `> >(cat >>${outputName} <&0 &)` : `>>${outputName}`
-  if (spec.logsToFile) prefix.push('bash', '-c', `exec "$0" "$@" ${output} 2>&1`)
+  const logPipe = server === 'log-pipe' ? openLogPipe(folder) : undefined
+  if (spec.logsToFile && logPipe === undefined)
+    prefix.push('sh', '-c', `exec "$0" "$@" >>${outputName} 2>&1`)
   if (client !== undefined) mkdirSync(env.PM2_HOME)
   const startedAt = performance.now()
   const programs = ports.map((each) =>
-    startProgram([...prefix, program, ...start], { ...env, APP_PORT: `${each}` }, folder),
+    startProgram(
+      [...prefix, program, ...start],
+      { ...env, APP_PORT: `${each}` },
+      folder,
+      logPipe?.stdio,
+    ),
   )
   const supervisor = programs[0] as TestProcess
   const pids = () => programs.flatMap(listProcessTree)
   const stop = async () => {
     for (const each of programs) await stopProgram(each, stopSignal)
+    await logPipe?.close()
     rmSync(folder, { recursive: true, force: true })
   }
   const workers = defaultPools.includes(server)

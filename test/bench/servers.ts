@@ -18,11 +18,12 @@ const stopTimeoutMs = 3_000
 /** Distributions install servers in sbin, which is not in every user's PATH. */
 export const searchPath = `${process.env.PATH}:/usr/sbin:/usr/local/sbin`
 
-/** Starts a program that cannot outlive this process. */
+/** Starts a program that cannot outlive this process. `stdio` maps its fds to ours. */
 export function startProgram(
   [program = '', ...args]: readonly string[],
   env: NodeJS.ProcessEnv = {},
   cwd?: string,
+  stdio: Readonly<Record<number, number>> = {},
 ): TestProcess {
   const launch = {
     keptDescriptorCount: 3,
@@ -33,6 +34,7 @@ export function startProgram(
   }
   return new TestProcess([findLauncher(), ...launchArguments(launch, program, args)], {
     env: launchEnvironment({ PATH: searchPath, ...env }),
+    inherits: stdio,
     timeoutMs: startTimeoutMs,
   })
 }
