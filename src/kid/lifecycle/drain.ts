@@ -3,7 +3,7 @@
 import { exitCodes } from '../../common/errors.js'
 import type { LogEvent } from '../../common/log-events.js'
 import type { DeadlineCommand } from '../../protocol/commands.js'
-import { runInFreshContext } from '../runtime/handler/fresh-context.js'
+import { runInFreshContext, runOnEmptyStack } from '../runtime/handler/fresh-context.js'
 import type { Connection } from '../runtime/loop/connection.js'
 import type { Loop } from '../runtime/loop/loop.js'
 import { DrainClock } from './drain-clock.js'
@@ -141,7 +141,7 @@ export class DrainSequence {
     runInFreshContext(() => {
       this.#stopAccepting(reason)
       // Deferred, because a handler may be running.
-      queueMicrotask(() => void this.#runSteps())
+      runOnEmptyStack(() => void this.#runSteps())
     })
   }
 

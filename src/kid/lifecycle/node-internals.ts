@@ -41,6 +41,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'patch', name: 'the prototype of process.env', purpose: 'FORCE_COLOR on a terminal and the variable of --watch, which child processes must not inherit' },
   { kind: 'patch', name: 'Error.prepareStackTrace and Error.stackTraceLimit, during one call', purpose: "telling the module loader's messages from the app's, for --watch" },
   { kind: 'private', name: 'WATCH_REPORT_DEPENDENCIES, which makes the module loader call process.send', purpose: 'finding the files for --watch' },
+  { kind: 'private', name: 'that async hooks do not see a then() whose species is not a promise', purpose: "starting a client outside every library's context" },
   { kind: 'private', name: "process.domain, and cls-hooked's process.namespaces with their active, _set, enter() and exit()", purpose: "keeping one client's context away from another" },
   { kind: 'private', name: 'process._debugEnd()', purpose: 'closing the inspector after a stack trace was taken', probe: () => !process.features.inspector || hasFunction(process, '_debugEnd') },
   { kind: 'private', name: 'the handler of SIGUSR1, and the text "Debugger listening on"', purpose: 'stack traces of blocked kids' },

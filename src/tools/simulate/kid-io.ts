@@ -104,6 +104,10 @@ export class SimulatedKidIo implements KidIo {
     this.immediates.push(callback)
   }
 
+  runOnEmptyStack(work: () => void): void {
+    work()
+  }
+
   watch(_fd: number, onReadable: (status: number) => void): WatchControl {
     const onCommandsReadable = () => onReadable(0)
     const start = () => {

@@ -8,7 +8,7 @@ import {
 import type { ConnectionEvents, Serve } from '../../../kid/runtime/contract.js'
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import { isDrainAbortError, logDrainAbort } from '../../../kid/runtime/handler/drain-abort.js'
-import { runInFreshContext } from '../../../kid/runtime/handler/fresh-context.js'
+import { runOnEmptyStack } from '../../../kid/runtime/handler/fresh-context.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import { close, isClientGone, pollPeerState } from '../../../system/descriptors.js'
@@ -52,7 +52,7 @@ export function serveSequentially(
   const startNext = () => {
     const beginNext = waitingStarts.shift()
     if (beginNext === undefined) isBusy = false
-    else runInFreshContext(beginNext)
+    else beginNext()
   }
   return (fd, kid) => {
     if (tcpKeepAlive !== undefined) enableKeepAlive(fd, tcpKeepAlive)
@@ -72,8 +72,9 @@ export function serveSequentially(
       if (!mustDrain) notifyClosed()
       else closeWithLingering(fd, kid, notifyClosed)
       const queueIndex = waitingStarts.indexOf(runHandler)
-      if (queueIndex < 0) startNext()
-      else waitingStarts.splice(queueIndex, 1)
+      if (queueIndex >= 0) waitingStarts.splice(queueIndex, 1)
+      else if (waitingStarts.length > 0) runOnEmptyStack(startNext)
+      else isBusy = false
     }
     const handleSuccess = () => {
       if (resetsOnFailure && !hasEnded) connection.end()

@@ -1,7 +1,6 @@
 /** Keeps the input of a request or socket in the async context in which its start was delivered. */
 
 import type { AsyncResource } from 'node:async_hooks'
-import type { Domain } from 'node:domain'
 import type { Readable } from 'node:stream'
 
 /**
@@ -11,21 +10,18 @@ import type { Readable } from 'node:stream'
  */
 export function bindPush(stream: Readable, context: AsyncResource): void {
   const { push } = stream
-  const pushInContext = (...args: Parameters<Readable['push']>): boolean => {
-    let failedDomain: Domain | null | undefined
-    try {
-      return context.runInAsyncScope(() => {
-        try {
-          return push.apply(stream, args)
-        } catch (error) {
-          failedDomain = (process as { domain?: Domain | null }).domain
+  stream.push = (...args) =>
+    context.runInAsyncScope(() => {
+      try {
+        return push.apply(stream, args)
+      } catch (error) {
+        // Node's HTTP parser would stop here. Further input would leave a hole in the body.
+        if ('complete' in stream) stream.push = () => false
+        // Outside this scope, the error would be reported with the previous user's store and domain.
+        process.nextTick(() => {
           throw error
-        }
-      })
-    } finally {
-      // The end of the scope may have exited the domain that must get a listener's exception.
-      failedDomain?.enter()
-    }
-  }
-  stream.push = pushInContext
+        })
+        return true
+      }
+    })
 }

@@ -30,7 +30,10 @@ const createResource = (): AsyncResource => new AsyncResource('preforkd')
 processState[rootContextKey] ??= createResource()
 const rootContext = processState[rootContextKey]
 
-/** Runs `work` at once, in a context that has nothing of the caller's. */
+/**
+ * Runs `work` at once, without the caller's AsyncLocalStorage stores, domains and cls-hooked
+ * contexts. A library with a private stack of contexts needs `runOnEmptyStack`.
+ */
 export function runInFreshContext<Result>(work: () => Result): Result {
   // An AsyncResource hides neither of these.
   const domains = exitDomains()
@@ -47,6 +50,44 @@ export function runInFreshContext<Result>(work: () => Result): Result {
     for (const domain of domains) domain.enter()
     for (const [namespace, context] of namespaceContexts) namespace.enter(context)
   }
+}
+
+/** Stands in for the promise that `then` returns. An async hook would see a real one. */
+class UnobservedResult {
+  constructor(executor: (resolve: () => void, reject: (error: unknown) => void) => void) {
+    executor(
+      () => {},
+      (error) => {
+        throw error
+      },
+    )
+  }
+}
+
+// A preloaded module may have replaced the global.
+const NativePromise = (async () => {})().constructor as PromiseConstructor
+
+/** A subclass, because a `constructor` on one promise would slow down every `then` in V8. */
+class UnobservedPromise extends NativePromise<void> {
+  static override get [Symbol.species](): PromiseConstructor {
+    return UnobservedResult as unknown as PromiseConstructor
+  }
+}
+
+/** Like `queueMicrotask`, but calls no async hook, and so no library can attach its context. */
+const queueUnobservedMicrotask = NativePromise.prototype.then.bind(
+  new UnobservedPromise((resolve) => resolve()),
+)
+// Fake timers may replace it later.
+const { nextTick } = process
+
+/**
+ * Runs `work` in a fresh context once the caller's stack has unwound, before any I/O or timer. By
+ * then every library has left the caller's context, however it keeps track of it.
+ */
+export function runOnEmptyStack(work: () => void): void {
+  // In a microtask, the promises of `work` would overtake its ticks, unlike in any other callback.
+  queueUnobservedMicrotask(() => runInFreshContext(() => nextTick(runInFreshContext, work)))
 }
 
 /**

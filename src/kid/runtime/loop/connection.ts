@@ -45,6 +45,7 @@ export interface ConnectionOwner {
     readonly journal?: JournalWriter | undefined
     dispatch(event: scheduler.Event): void
     requestSlot(connection: Connection, work: Work): void
+    isAboutToStart(work: Work): boolean
   }
   readonly io: KidIo
   readonly settings: KidStartupInfo['settings']
@@ -260,7 +261,8 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   }
 
   clientClosed(work: Work): boolean {
-    return this.#owner.loop.overload.onClientClosed(this, work)
+    const { loop } = this.#owner
+    return loop.isAboutToStart(work) || loop.overload.onClientClosed(this, work)
   }
 
   /**

@@ -107,7 +107,9 @@ export class DetachedConnections {
    */
   terminateAll(reason: string, withinMs: number): void {
     if (this.#closeConnection === undefined) this.#idsToClose = new Set(this.#entries.keys())
-    this.#closeStaggered((id) => this.#terminateConnection(id, reason), withinMs)
+    const terminate = (id: number) =>
+      this.#io.runOnEmptyStack(() => this.#terminateConnection(id, reason))
+    this.#closeStaggered(terminate, withinMs)
   }
 
   /** Destroys all connections immediately. */
@@ -167,7 +169,7 @@ export class DetachedConnections {
       entry.connection.destroy()
     }
     try {
-      const result: unknown = runInFreshContext(() => entry.callbacks.terminate(reason))
+      const result: unknown = entry.callbacks.terminate(reason)
       if (isPromise(result)) result.then(undefined, onFailure)
     } catch (error) {
       onFailure(error)

@@ -22,6 +22,7 @@ import { setKidTitle } from '../../../system/processes/title.js'
 import { isLocalPeer, readTcpIdleTimes } from '../../../system/tcp-info.js'
 import { readTimeScale } from '../../../system/time-scale.js'
 import { FdWatcher, type OnReadable } from '../../../system/watch.js'
+import { runOnEmptyStack } from '../handler/fresh-context.js'
 
 /** The methods of `FdWatcher` that the runtime uses. */
 export type WatchControl = Record<'start' | 'stop' | 'ref' | 'unref', () => void>
@@ -48,12 +49,14 @@ export type KidIo = typeof systemFunctions & {
   now(): number
   /**
    * The timer may fire up to 2 ms early, or any amount late. `unref` lets the process exit without
-   * it.
+   * it. The callback runs on an empty stack.
    */
   setTimeout(callback: () => void, milliseconds: number): { unref(): object }
   clearTimeout(timer: object | undefined): void
-  /** Runs the callback in the check phase, after pending I/O has been handled. */
+  /** Runs the callback in the check phase, after pending I/O, and in the caller's async context. */
   setImmediate(callback: () => void): void
+  /** For code that may reach another client than the caller's. A simulation runs it at once. */
+  runOnEmptyStack(work: () => void): void
   watch(fd: number, onReadable: OnReadable): WatchControl
   /** Total time that this process was runnable but waiting for a CPU. */
   cpuWaitMs(): number
@@ -73,16 +76,35 @@ const oneByte = new Uint8Array(1)
 /** The argument of the kid's own timers, which a drain must not take for work of the app. */
 export const kidTimerMark = Symbol('kid timer')
 const nativeSetTimeout = setTimeout
+const nativeClearTimeout = clearTimeout
+/** Timers that have fired and wait for an empty stack. They can still be cleared. */
+const firedTimers = new Set<object>()
+
+/** A timer is often set within one client's call, and then serves others. */
+function setKidTimeout(callback: () => void, milliseconds: number): NodeJS.Timeout {
+  const onTimeout = () => {
+    firedTimers.add(timer)
+    runOnEmptyStack(() => firedTimers.delete(timer) && callback())
+  }
+  const timer = nativeSetTimeout<[symbol]>(onTimeout, milliseconds, kidTimerMark)
+  return timer
+}
+
+function clearKidTimeout(timer: NodeJS.Timeout | undefined): void {
+  if (timer === undefined) return
+  firedTimers.delete(timer)
+  nativeClearTimeout(timer)
+}
 
 /** The implementation for real kids. */
 export const systemIo: KidIo = {
   ...systemFunctions,
   timeScale: readTimeScale(),
   now: () => performance.now(),
-  setTimeout: (callback, milliseconds) =>
-    nativeSetTimeout<[symbol]>(callback, milliseconds, kidTimerMark),
-  clearTimeout: clearTimeout as KidIo['clearTimeout'],
+  setTimeout: setKidTimeout,
+  clearTimeout: clearKidTimeout,
   setImmediate,
+  runOnEmptyStack,
   watch: (fd, onReadable) => new FdWatcher(fd, onReadable),
   cpuWaitMs: () => cpuWaitMs.totalMs,
   idleTimeMs: () => performance.nodeTiming.idleTime,

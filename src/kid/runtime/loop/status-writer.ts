@@ -78,12 +78,18 @@ export class StatusWriter {
 
   readonly #onTurnEnd = (): void => {
     this.#isScheduled = false
-    if (this.isReportUrgent) this.#loop.dispatch({ type: 'report' })
-    else if (hasUnreportedChanges(this.#loop.scheduler)) {
+    const { scheduler } = this.#loop
+    if (this.isReportUrgent) {
+      // With a standing order, a report accepts new clients.
+      if (scheduler.standingOrder === undefined) this.#report()
+      else this.#io.runOnEmptyStack(this.#report)
+    } else if (hasUnreportedChanges(scheduler)) {
       this.#batchTimer ??= this.#io.setTimeout(() => {
         this.#batchTimer = undefined
-        this.#loop.dispatch({ type: 'report' })
+        this.#report()
       }, batchDelayMs)
     }
   }
+
+  readonly #report = (): void => this.#loop.dispatch({ type: 'report' })
 }

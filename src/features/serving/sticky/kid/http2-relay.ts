@@ -8,6 +8,7 @@ import type {
 } from 'node:http2'
 import type { Socket } from 'node:net'
 import { loadBuiltinModule } from '../../../../common/builtins.js'
+import { runOnEmptyStack } from '../../../../kid/runtime/handler/fresh-context.js'
 import { isStreamOpen, resetStream, respondWithStatus } from '../../http/http2-endings.js'
 import type { ConnectFailure } from '../system/relay-sockets.js'
 import { isEventStream } from './protocols.js'
@@ -57,7 +58,7 @@ export function relayStream(
     stream.off('error', ignoreError)
     target.serveLocally()
   }
-  tryOwners({ stream, headers, body }, { ...target, serveLocally })
+  runOnEmptyStack(() => tryOwners({ stream, headers, body }, { ...target, serveLocally }))
 }
 
 /** A client's request. */

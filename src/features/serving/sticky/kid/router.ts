@@ -6,7 +6,7 @@ import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import { type Slot, slotOf } from '../../../../kid/runtime/contract.js'
-import { bindToOwnContext } from '../../../../kid/runtime/handler/fresh-context.js'
+import { bindToOwnContext, runOnEmptyStack } from '../../../../kid/runtime/handler/fresh-context.js'
 import type { Relay, RequestRouter, RequestSource } from '../../http/request-router.js'
 import { BodyCopy } from './body-copy.js'
 import { SessionDrain, type SessionRequest } from './drain.js'
@@ -107,7 +107,7 @@ export class SessionRouter implements RequestRouter {
       const release = this.#sessions.usageTracker.holdInUse()
       socket.once('close', release)
       const target = this.#createRelayTarget(route, socket, true, bindToOwnContext(serveHere))
-      new UpgradeRelay(request, head, target).start()
+      runOnEmptyStack(() => new UpgradeRelay(request, head, target).start())
     }
   }
 
@@ -255,6 +255,7 @@ export class SessionRouter implements RequestRouter {
         serveHere()
       })
       const start = () => {
+        // By now, a request without a body is complete.
         if (body?.hasHiddenLength && request.complete && request.readableLength === 0) {
           body.stop()
           body = undefined
@@ -269,10 +270,8 @@ export class SessionRouter implements RequestRouter {
       }
       // One at a time, so that a client cannot open a tunnel for each pipelined request. Node.js
       // flushes the response right after this event, so it must not end within it.
-      if (response.socket === null) response.once('socket', () => process.nextTick(start))
-      // By then, a request without a body is complete.
-      else if (body?.hasHiddenLength) process.nextTick(start)
-      else start()
+      if (response.socket === null) response.once('socket', () => runOnEmptyStack(start))
+      else runOnEmptyStack(start)
     }
   }
 

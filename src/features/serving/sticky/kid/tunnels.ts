@@ -1,7 +1,6 @@
 /** The relaying kid's end of tunnels: opens them, and keeps them for a client's next requests. */
 
 import { Socket } from 'node:net'
-import { runInFreshContext } from '../../../../kid/runtime/handler/fresh-context.js'
 import type { RequestSource } from '../../http/request-router.js'
 import type { ConnectFailure } from '../system/relay-sockets.js'
 import { encodeClientInfo } from './client-info.js'
@@ -54,14 +53,17 @@ export interface RelayTarget {
   serveLocally(): void
 }
 
-/** Opens a tunnel. It is corked, so that the client's address leaves with the first request. */
+/**
+ * Opens a tunnel. It is corked, so that the client's address leaves with the first request. Relays
+ * must start on an empty stack, because a proxy's tunnel carries the requests of many users.
+ */
 export function openTunnel(target: RelayTarget, kid: number): Socket | ConnectFailure {
   const fd = target.connect(kid)
   if (fd === 'busy')
     target.onFailure('warn', `the backlog of kid ${kid} is full, or this kid is out of descriptors`)
   if (typeof fd === 'string') return fd
   // The client's socket keeps the process alive, as it would without a relay.
-  const socket = runInFreshContext(() => new Socket({ fd, readable: true, writable: true })).unref()
+  const socket = new Socket({ fd, readable: true, writable: true }).unref()
   // Every error is followed by `close`.
   socket.on('error', () => {})
   socket.cork()

@@ -1,5 +1,6 @@
 /** A `KidIo` whose clock, timers, pipes and clients are controlled by the test. */
 
+import { runInFreshContext } from '../../../../../src/kid/runtime/handler/fresh-context.js'
 import type { KidIo } from '../../../../../src/kid/runtime/loop/kid-io.js'
 import type { PeerState } from '../../../../../src/system/descriptors.js'
 import { negatedErrno } from '../../../../../src/system/errno.js'
@@ -112,6 +113,8 @@ export class FakeWorld implements KidIo {
   cpuWaitMs = () => this.cpuWaitedMs
   descriptorLimit = () => this.maxDescriptors
   setImmediate = (callback: () => void) => void this.#immediates.push(callback)
+  /** Runs the work at once. A test of the delay replaces this. */
+  runOnEmptyStack: KidIo['runOnEmptyStack'] = runInFreshContext
   clearTimeout = (timer: object | undefined) => void this.timers.delete(timer as FakeTimer)
   setTimeout = (callback: () => void, delayMs: number) => {
     const unref = () => Object.assign(timer, { isRef: false })

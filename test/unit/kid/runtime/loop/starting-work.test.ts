@@ -3,6 +3,7 @@
  * throws.
  */
 
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { test } from 'tap'
 import type { Connection } from '../../../../../src/kid/runtime/loop/connection.js'
 import { systemIo } from '../../../../../src/kid/runtime/loop/kid-io.js'
@@ -31,7 +32,8 @@ test('kid loop: if the app throws in one request, the other waiting requests sti
       started.push(name)
       begin()
     }
-    const connection = { ...newConnection(1), runningWork: 0, reportedState: 'parked', beginWork }
+    const parked = { ...newConnection(1), runningWork: 0, reportedState: 'parked' }
+    const connection = { ...parked, isOpen: true, beginWork }
     loop.scheduler.parkedCount++
     loop.requestSlot(connection as unknown as Connection, {} as Parameters<Loop['requestSlot']>[1])
   }
@@ -45,8 +47,10 @@ test('kid loop: if the app throws in one request, the other waiting requests sti
     { message: 'the app fails' },
   )
   requestSlot('third')
+  await nextTurn()
   t.strictSame(started, ['first', 'second', 'third'])
   requestSlot('fourth', () => requestSlot('fifth'))
+  await nextTurn()
   t.strictSame(
     started.slice(3),
     ['fourth', 'fifth'],
