@@ -151,9 +151,9 @@ server.start().then(() => server.stop())`
 }
 
 /** Repeats the test of async contexts with real libraries. */
-function checkContextLibraries(): void {
-  const stores = join(folder, 'context-stores.cjs')
-  writeFileSync(stores, readProjectFile('test/suites/recipes/context-stores.cjs'))
+function checkContextLibraries(file: string): void {
+  const stores = join(folder, file)
+  writeFileSync(stores, readProjectFile(`test/suites/recipes/${file}`))
   const args = ['test/support/runner/all.mjs', 'test/integration/process/async-context.test.ts']
   const env = { ...process.env, MORE_STORES: stores }
   const { status, stdout } = spawnSync(process.execPath, args, { cwd: packageFolder(), env })
@@ -171,7 +171,9 @@ const scenarios: Record<string, () => unknown> = {
     assert.match(runVitest(recipe, ['--pool=threads'], 1), /set pool: 'forks'/),
   jest: () => runJest(recipe),
   'jest, fake timers': () => runJest(withFakeTimers('jest.useFakeTimers()')),
-  'cls-hooked and Sentry': checkContextLibraries,
+  'cls-hooked and Sentry': () => checkContextLibraries('context-stores.cjs'),
+  'two copies of cls-hooked': () => checkContextLibraries('cls-hooked-stores.cjs'),
+  AsyncHooksContextManager: () => checkContextLibraries('opentelemetry-stores.cjs'),
   ...createMonitoringScenarios(folder, readCodeBlock('docs/monitoring.md', 'file: telemetry.mjs')),
   c8: checkCoverage,
   esbuild: () => checkBundler('esbuild'),
