@@ -56,7 +56,7 @@ import { createCertificatesFeature } from './serving/tls/in-parent.js'
 function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
   const accessLog = openAccessLog(server)
   const scoreboard = trackRequests(server)
-  const stacks = new StackCapturer(server)
+  const stacks = new StackCapturer(server, scoreboard.readStackBytes)
   const activity = createProcessActivitySampler(server)
   const messages = new ServerMessages(server)
   const appMetrics = new KidMetrics(messages)

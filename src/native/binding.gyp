@@ -22,6 +22,7 @@
         'processes.c',
         'sockets.c',
         'spawn.c',
+        'stack.c',
         'watch.c',
       ],
     },

@@ -1,7 +1,4 @@
-/*
- * Lets the parent, and no other process, open a kid's inspector. This is preforkd's only native
- * signal handler.
- */
+/* Lets the parent, and no other process, open a kid's inspector. */
 
 #include "calls.h"
 

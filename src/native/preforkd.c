@@ -19,6 +19,7 @@ NAPI_MODULE_INIT() {
   CHECK(add_functions(env, exports, process_calls));
   CHECK(add_functions(env, exports, socket_calls));
   CHECK(add_functions(env, exports, spawn_calls));
+  CHECK(add_functions(env, exports, stack_calls));
   CHECK(add_functions(env, exports, watch_calls));
   for (const struct constant *each = constants; each->name != NULL; each++) {
     CHECK(napi_set_named_property(env, exports, each->name, number(env, each->value)));

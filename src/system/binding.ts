@@ -176,6 +176,11 @@ export interface Binding {
    */
   inspectAt(signal: number, sender: number): SyscallResult
   ignoreSignal(signal: number): SyscallResult
+  /**
+   * Makes this signal write the JavaScript stack to `bytes` if it comes from the pid `sender`.
+   * Starts a thread. Linux only.
+   */
+  writeStacksAt(signal: number, sender: number, bytes: Uint8Array): SyscallResult
   /** Creates a timerfd, which becomes readable when it expires. -ENOTSUP except on Linux. */
   timerOpen(): SyscallResult
   /** Arms the timer relative to now, replacing any earlier time. Zero disarms it. */

@@ -503,8 +503,9 @@ t.test('architecture: no signals by pid, and no signal handlers in C', async (t)
       `${path} sends signals only through a ChildProcess`,
     )
     // Few calls are async-signal-safe, so leave signal handlers to Node.js, whose handlers only
-    // record the signal. The one in inspector.c forwards to one of those.
-    if (!path.endsWith('.ts') && path !== 'native/inspector.c')
+    // record the signal. The one in inspector.c forwards to one of those, and the one in stack.c
+    // only posts a semaphore.
+    if (!path.endsWith('.ts') && !/^native\/(inspector|stack)\.c$/.test(path))
       t.notMatch(text, /\b(signal|sigaction)\(/, path)
   }
 })

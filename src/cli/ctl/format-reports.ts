@@ -12,7 +12,6 @@ import {
   formatTimestamp,
   pluralize,
 } from '../../common/format.js'
-import type { KidInspection } from '../../features/admin/inputs.js'
 import type { ListMemberReport } from '../../features/admin/list-report.js'
 import {
   countServed,
@@ -184,16 +183,19 @@ export function formatKidDetails(kid: KidDetails, now = Date.now()): string {
 }
 
 /** The server's response to `ctl stack`. */
-export type StackReport = NonNullable<KidInspection['lastResult']> &
-  Pick<KidInspection, 'whyClosed'>
+export interface StackReport {
+  readonly stack: readonly string[]
+  /** The system call that the kid was in; empty if unknown. */
+  readonly call: string
+  /** Why the kid could not be asked for its stack; empty if it was asked. */
+  readonly whyClosed: string
+}
 
 /** One stack frame per line, innermost first. */
 export function formatStackReport({ stack, call, whyClosed }: StackReport): string {
   if (stack.length > 0) return stack.map((frame) => `${frame}\n`).join('')
   if (call !== '') return `not running JavaScript: it was ${call}\n`
-  return whyClosed === ''
-    ? 'not running JavaScript\n'
-    : `no stack available, because its inspector did not open: ${whyClosed}\n`
+  return whyClosed === '' ? 'not running JavaScript\n' : `no stack available: ${whyClosed}\n`
 }
 
 export function listenersText(listeners: StatusResponse['listeners']): string {

@@ -50,14 +50,19 @@ export interface LoggedOverload {
 
 export type MemoryUsage = Pick<MemoryReading, 'limit' | 'used'>
 
-/** Implemented and documented in features/monitoring/stacks/inspection.ts. */
+/** Implemented and documented in features/monitoring/stacks. */
 export interface KidInspection {
+  readonly stack: {
+    capture(): Promise<{ stack: readonly string[]; call: string; whyUnavailable: string }>
+  }
+  readonly inspector: InspectorAccess
+}
+
+/** Opens a kid's inspector for a client. */
+export interface InspectorAccess {
   readonly isBusy: boolean
-  readonly pendingCapture: Promise<void> | undefined
-  readonly lastResult: { readonly stack: readonly string[]; readonly call: string } | undefined
   readonly whyClosed: string
   readonly inspectorNotices: { expectClient(): void }
-  captureActivity(): Promise<void>
   withInspector(
     session: (client: InspectorClient) => Promise<void>,
     timeoutMs: number,

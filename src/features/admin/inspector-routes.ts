@@ -6,7 +6,7 @@
 import type { ServerResponse } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { ServerView } from '../../parent/server/server-view.js'
-import type { AdminInputs, KidInspection } from './inputs.js'
+import type { AdminInputs, InspectorAccess, KidInspection } from './inputs.js'
 import {
   type AdminRequest,
   type AdminResponse,
@@ -24,21 +24,20 @@ const closeTimeoutMs = 2_000
 /** The longest time for which a client may use a kid's inspector. */
 const maxSessionMs = 3_600_000
 
-/** Pauses a kid briefly and returns its call stack. */
+/** Returns a kid's call stack. */
 export async function captureStack(
   server: ServerView,
   inspections: InspectionsByKid,
   { kidNumber }: AdminRequest,
 ): Promise<AdminResponse> {
-  const inspection = await acquireInspection(server, inspections, kidNumber)
-  await inspection.captureActivity()
-  const { stack = [], call = '' } = inspection.lastResult ?? {}
-  const { whyClosed } = inspection
+  const inspection = requireInspection(server, inspections, kidNumber)
+  const { stack, call, whyUnavailable } = await inspection.stack.capture()
   return {
     body: {
       stack,
       call,
-      whyClosed,
+      // The `ctl` of 0.11.0 reads this name.
+      whyClosed: whyUnavailable,
       state: server.parent?.getKidActivity(kidNumber).processSummary ?? '',
     },
   }
@@ -55,7 +54,8 @@ export async function openInspector(
   { kidNumber, query }: AdminRequest,
 ): Promise<StreamResponse> {
   const isForHeap = parseQueryChoice(query, 'for', ['profile', 'record', 'heap']) === 'heap'
-  const inspection = await acquireInspection(server, inspections, kidNumber)
+  const { inspector } = requireInspection(server, inspections, kidNumber)
+  await waitUntilFree(inspector, kidNumber)
   const setKidInspected = (on: boolean) => {
     if (isForHeap) server.parent?.dispatch({ type: 'inspected', kid: kidNumber, on })
   }
@@ -63,9 +63,9 @@ export async function openInspector(
     // The client may have disconnected meanwhile.
     if (response.destroyed) return
     const clientClosed = new Promise((resolve) => response.once('close', resolve))
-    const session = inspection.withInspector(async (client) => {
+    const session = inspector.withInspector(async (client) => {
       setKidInspected(true)
-      inspection.inspectorNotices.expectClient()
+      inspector.inspectorNotices.expectClient()
       response.writeHead(200, { 'Content-Type': 'application/json', Connection: 'close' })
       response.write(`${JSON.stringify({ address: client.address })}\n`)
       await Promise.race([clientClosed, client.closed])
@@ -73,7 +73,7 @@ export async function openInspector(
     }, maxSessionMs)
     await session.catch(() => {})
     if (!response.headersSent) {
-      const reason = inspection.whyClosed || 'it is not running JavaScript right now'
+      const reason = inspector.whyClosed || 'it is not running JavaScript right now'
       throw new HttpError(409, `the inspector of kid ${kidNumber} did not open: ${reason}`)
     }
     response.end()
@@ -98,11 +98,11 @@ export async function sampleLeaks(
   throw new HttpError(409, `no heap can be sampled: ${reason}`)
 }
 
-async function acquireInspection(
+function requireInspection(
   server: ServerView,
   inspections: InspectionsByKid,
   number: number,
-): Promise<KidInspection> {
+): KidInspection {
   requireKid(server, number)
   const inspection = inspections.get(number)
   if (inspection === undefined) {
@@ -111,15 +111,16 @@ async function acquireInspection(
       `kid ${number} is not a Node.js process, or has a debugger attached (inspectKids)`,
     )
   }
-  // The parent may be inspecting the kid itself, because it is blocked.
-  await inspection.pendingCapture
+  return inspection
+}
+
+async function waitUntilFree(inspector: InspectorAccess, number: number): Promise<void> {
   // The previous client has its response, but the kid may not have closed its inspector yet.
   for (
     const deadline = performance.now() + closeTimeoutMs;
-    inspection.isBusy && performance.now() < deadline;
+    inspector.isBusy && performance.now() < deadline;
   ) {
     await delay(10)
   }
-  if (inspection.isBusy) throw new HttpError(409, `kid ${number} is already being inspected`)
-  return inspection
+  if (inspector.isBusy) throw new HttpError(409, `kid ${number} is already being inspected`)
 }

@@ -60,7 +60,7 @@ export interface KidResourceFactory {
 }
 
 /** The operations on a kid's process. */
-export type RunningProcess = Pick<SpawnedProcess, 'pid' | 'signal' | 'openInspector'>
+export type RunningProcess = Pick<SpawnedProcess, 'pid' | 'signal' | 'signalIfHandled'>
 
 export interface LaunchEvents {
   onSpawned(pid: number): void
@@ -169,8 +169,9 @@ export class KidProcess {
     for (const resource of this.#resources) resource.stopReading?.()
   }
 
-  openInspector(): boolean {
-    return this.#process?.openInspector() === true
+  /** Sends a real-time signal, unless it would kill the kid. Returns whether it was sent. */
+  signalIfHandled(signal: number): boolean {
+    return this.#process?.signalIfHandled(signal) === true
   }
 
   /** Sends a signal, unless the process has exited and its pid may have been reused. */

@@ -76,7 +76,7 @@ export const degradations: Readonly<Record<HostRequirement, Degradation>> = {
   sharedMemory: {
     cause: 'memfd_create is unavailable, and no temporary directory is writable',
     consequence:
-      "kids' requests and event loops are not measured, and a reload cannot compare error rates",
+      "kids' requests and event loops are not measured, there are no stack traces, and a reload cannot compare error rates",
     options: { slowAfter: 'has no effect', canary: 'cannot compare error rates' },
   },
   seccomp: {

@@ -1,6 +1,6 @@
 /**
- * A Chrome DevTools Protocol client for a kid's inspector. The parent uses it for stacks, and
- * `preforkd ctl` for profiles.
+ * A Chrome DevTools Protocol client for a kid's inspector. `preforkd ctl` uses it for profiles, and
+ * the parent to close the inspector afterwards.
  */
 
 import type { Socket } from 'node:net'

@@ -38,7 +38,7 @@ export function installInspectorSignal(parent = process.ppid): void {
 }
 
 /** Whether a process is known to have a handler for the signal. */
-export function expectsInspectorSignal(pid: number): boolean {
+export function handlesSignal(pid: number, signal: number): boolean {
   if (!hasFacility('signalMasks')) return false
-  return hasSignalHandler(readOrEmpty(`/proc/${pid}/status`), inspectorSignal) === true
+  return hasSignalHandler(readOrEmpty(`/proc/${pid}/status`), signal) === true
 }

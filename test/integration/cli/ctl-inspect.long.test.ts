@@ -52,7 +52,7 @@ test('ctl: stack, profile and heap inspect a kid', async (t) => {
       await control.withTemporaryEndpoint('/kids/1/inspector?for=heap', async (address) => {
         const { host, pathname } = new URL(address)
         t.match(await ctlOutput(control, 'kids'), / late /)
-        await t.rejects(ctlOutput(control, 'stack 1'), {
+        await t.rejects(ctlOutput(control, 'profile 1'), {
           message: /kid 1 is already being inspected/,
         })
         const program = `
@@ -87,7 +87,7 @@ test('ctl: stack, profile and heap inspect a kid', async (t) => {
   await client.disconnect()
 })
 
-test("ctl stack: explains why a blocked kid's inspector does not open", async (t) => {
+test('ctl: takes the stack of a kid whose inspector does not open, and explains why it has no profile', async (t) => {
   const handler = join(
     t.testdir({
       'loops.mjs': `import inspector from 'node:inspector'
@@ -116,9 +116,7 @@ export default (socket) => socket.once('data', () => {
     const client = run.client({ send: 'loop', timeout: 60_000 })
     await client.connected
     await run.logged(/^loops/)
-    const output = (await ctlOutput(control, 'stack 1')).trim()
-    t.match(output, /^no stack available, because its inspector did not open: /)
-    t.match(output, reason)
+    t.match(await ctlOutput(control, 'stack 1'), /loops\.mjs:\d+:\d+/)
     await t.rejects(ctlOutput(control, 'profile 1'), { message: reason })
     run.signal('SIGINT')
     await client.outcome
@@ -149,11 +147,8 @@ test('ctl record: records request costs, also in kids that start meanwhile', asy
   const { count } = readRecordedLoad(file)
   t.ok(count > 0 && count <= sentCount, `${count} of ${sentCount}`)
   t.match(run.stderr, /admin command: \/kids\/2\/inspector\?for=record/)
-  t.strictSame(
-    await ctlOutput(control, 'stack 2').then(Boolean),
-    true,
-    'the inspector is free again',
-  )
+  const reopened = control.withTemporaryEndpoint('/kids/2/inspector?for=profile', async () => {})
+  await t.resolves(reopened, 'the inspector is free again')
 })
 
 test("ctl: disconnects from the kid's inspector afterwards, even after a failure", async (t) => {

@@ -98,7 +98,7 @@ test('limited host: without pidfd_open, ctl stack names it as the reason', { ski
   const run = await startServer(t, [...control, app], { env })
   const ctl = new CliRun(t, ['ctl', ...control, 'stack', '1'])
   await ctl.end(t)
-  t.match(ctl.stdout, /did not open: pidfd_open is unavailable\n$/)
+  t.match(ctl.stdout, /no stack available: pidfd_open is unavailable\n$/)
   await run.stop(t)
 })
 

@@ -9,7 +9,6 @@ import { transformSync } from 'esbuild'
 import type { Test } from 'tap'
 import { fetchBody, sendRequest } from '../../support/clients/http.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
-import { waitUntil } from '../../support/harness/processes.js'
 import {
   fixture,
   handlerOptions,
@@ -18,7 +17,6 @@ import {
   withServer,
 } from '../../support/harness/test-server.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
-import { listeningPorts } from './procfs.js'
 
 useRealTimeScale()
 
@@ -77,18 +75,13 @@ withServer(
   },
 )
 
-/** The number of ports on which a process listens. */
-const countPorts = (pid: number) => listeningPorts(pid).length
-
 withServer(
-  'a briefly blocked kid continues, and its inspector is closed again',
-  { ...app, kids: 1 },
+  'a briefly blocked kid continues, and no inspector is opened for its stack',
+  { ...app, kids: 1, hangTimeout: 60_000, slowAfter: 500, logs: [/GET \/brief|is blocked/] },
   async (t, served) => {
-    t.equal(countPorts(served.pid(1)), 1, 'only the server listens')
-    const briefResponse = fetchBody(served, '/brief')
-    await waitUntil(() => countPorts(served.pid(1)) === 2, 'the inspector to be opened')
-    t.match(await briefResponse, /from \d+$/)
-    await waitUntil(() => countPorts(served.pid(1)) === 1, 'the inspector to be closed')
+    const response = fetchBody(served, '/brief')
+    await served.logged(/in brief \(/)
+    t.equal(await response, 'the inspector stayed closed')
     t.match(await fetchBody(served), /from \d+$/)
     t.strictSame(served.counters.kills, {})
   },
@@ -135,17 +128,42 @@ export default function serve(): void {
   return path
 }
 
-withServer(
-  'hangTimeout: the stack of a TypeScript app follows its source map',
-  (t) => ({
-    handler: compileHandler(t),
-    kids: 1,
-    slots: 2,
-    hangTimeout: 5_000,
-    logs: expectedLogs,
-  }),
-  async (t, served) => {
-    const { stack } = await blockUntilKilled(served, '')
-    t.match(stack[0], /^serve \(.*\/src\/serve\.ts:7:\d+\)$/)
-  },
-)
+/** Like tsx, this handler compiles its code in memory, so the source map is in no file. */
+function writeCompilingHandler(t: Test): string {
+  const folder = shortTempDirectory(t)
+  const source = 'type Unused = never\n\nexport function serve(): void {\n  for (;;);\n}\n'
+  const { code } = transformSync(source, {
+    loader: 'ts',
+    format: 'cjs',
+    sourcefile: 'serve.ts',
+    sourcemap: 'inline',
+  })
+  const path = join(folder, 'handler.cjs')
+  writeFileSync(join(folder, 'serve.ts'), source)
+  writeFileSync(
+    path,
+    `require.extensions['.ts'] = (module, file) => module._compile(${JSON.stringify(code)}, file)
+    module.exports = require('./serve.ts').serve`,
+  )
+  return path
+}
+
+for (const [where, writeHandler, location] of [
+  ['in a file', compileHandler, /^serve \(.*\/src\/serve\.ts:7:\d+\)$/],
+  ['in memory', writeCompilingHandler, /^serve \(.*\/serve\.ts:4:\d+\)$/],
+] as const) {
+  withServer(
+    `hangTimeout: the stack of a TypeScript app follows its source map ${where}`,
+    (t) => ({
+      handler: writeHandler(t),
+      kids: 1,
+      slots: 2,
+      hangTimeout: 5_000,
+      logs: expectedLogs,
+    }),
+    async (t, served) => {
+      const { stack } = await blockUntilKilled(served, '')
+      t.match(stack[0], location)
+    },
+  )
+}

@@ -158,7 +158,7 @@ test('node:cluster app: the access log, the PROXY protocol, metrics and ctl work
   await waitUntil(async () => counterPattern.test(await metrics()), 'the request to be counted')
   t.match(await server.ctl('kids'), new RegExp(`^ +[23] +${pid} `, 'm'))
 
-  await server.ctl('stack', '1')
+  if (hasFacility('pidfd')) await server.ctl('heap', '1')
   const spinningRequest = get('/spin')
   const findKid = async () => /^ +([23]) .*GET \/spin/m.exec(await server.ctl('kids'))?.[1]
   await waitUntil(async () => (await findKid()) !== undefined, 'a worker to spin')
@@ -169,7 +169,7 @@ test('node:cluster app: the access log, the PROXY protocol, metrics and ctl work
   await spinningRequest.outcome
   await server.run.logged(new RegExp(`^kid ${kid} died: 1 connection lost`))
   await server.run.stop(t)
-  t.same(server.run.lines(/Debugger/), [], 'the stack of the primary has opened no other inspector')
+  t.same(server.run.lines(/Debugger/), [], 'the inspector of the primary has opened no other')
 })
 
 test('node:cluster app: recycling one worker replaces all its processes without losing a request', async (t) => {

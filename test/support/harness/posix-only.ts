@@ -52,7 +52,8 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
     // The parent takes a stack trace through a pidfd.
     /^(hang|ready)Timeout: the log has the source line/,
     /^hangTimeout: the stack of a TypeScript app/,
-    /^a briefly blocked kid continues, and its inspector is closed again/,
+    /^a briefly blocked kid continues, and no inspector is opened/,
+    /^KidStack: /,
     /^slowAfter: a slow request is logged while it runs/,
   ],
 }

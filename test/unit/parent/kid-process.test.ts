@@ -84,7 +84,7 @@ function prepareFakeKid(
       if (fails) throw new Error('no launcher')
       launchEvents = on
       const signal = (name: string) => canSignal && calls.push(name) > 0
-      return { pid: firstFakePid, signal, openInspector: () => canSignal }
+      return { pid: firstFakePid, signal, signalIfHandled: () => canSignal }
     },
   }
   const ignore = () => {}
@@ -113,7 +113,7 @@ function prepareFakeKid(
 test("KidProcess: calls a feature's hooks in the order of the kid's life", async (t) => {
   const { create, exit, calls, countOpenEnds } = prepareFakeKid({ kid: 'kid' })
   const kid = create()
-  t.ok(kid.openInspector())
+  t.ok(kid.signalIfHandled(60))
   kid.stopReading()
   exit()
   await kid.flushOutput()
@@ -125,7 +125,7 @@ test("KidProcess: releases every feature's resources if opening a pipe or the la
   t.throws(withoutFds.create, /EMFILE/)
   t.strictSame([withoutFds.calls, withoutFds.countOpenEnds()], [['onSpawnFailed'], 0])
   const { create, calls, countOpenEnds } = prepareFakeKid({ kid: 'kid' }, { fails: true })
-  t.notOk(create().openInspector())
+  t.notOk(create().signalIfHandled(60))
   await nextTurn()
   t.strictSame([calls, countOpenEnds()], [['onSpawnFailed', 'onReaped'], 0])
 })

@@ -10,7 +10,7 @@ import {
   isHiddenInProc,
   type KernelFacility,
 } from '../../../src/system/facilities.js'
-import { expectsInspectorSignal } from '../../../src/system/processes/inspector-signal.js'
+import { handlesSignal } from '../../../src/system/processes/inspector-signal.js'
 import { closeKidFiles, openKidFiles } from '../../../src/system/processes/kid-files.js'
 import { ProcessHandle } from '../../../src/system/processes/process-handle.js'
 import { readConnectionEndpoints } from '../../../src/system/sockets/connection-ends.js'
@@ -207,7 +207,7 @@ test('limited host: preforkd falls back when optional kernel features are missin
       undefined,
     )
     fakeFiles(t, { '/proc/1/status': `SigCgt:\t${'f'.repeat(16)}\n` })
-    t.equal(expectsInspectorSignal(1), false)
+    t.equal(handlesSignal(1, 60), false)
   })
 
   t.test("without memfd, kids start from their script's own file", async (t) => {

@@ -3,7 +3,7 @@
 import { spawnSync } from 'node:child_process'
 import { test } from 'tap'
 import {
-  expectsInspectorSignal,
+  handlesSignal,
   inspectorFlags,
   installInspectorSignal,
 } from '../../../src/system/processes/inspector-signal.js'
@@ -14,8 +14,8 @@ const moduleUrl = new URL('../../../.tap/src/system/processes/inspector-signal.j
 
 test('inspector signal: is ignored once the process is exiting', async (t) => {
   const code = `
-    import { expectsInspectorSignal, installInspectorSignal } from ${JSON.stringify(moduleUrl.href)}
-    const tell = () => console.log(expectsInspectorSignal(process.pid))
+    import { handlesSignal, installInspectorSignal } from ${JSON.stringify(moduleUrl.href)}
+    const tell = () => console.log(handlesSignal(process.pid, 60))
     installInspectorSignal()
     tell()
     process.on('exit', tell)`
@@ -57,11 +57,14 @@ test('inspector signal: is not installed if unsupported, or if SIGUSR1 is taken'
   t.equal(process.listenerCount('exit'), exitListeners)
 })
 
-test('expectsInspectorSignal: is true only if /proc lists the handler', async (t) => {
+test('handlesSignal: is true only if /proc lists the handler', async (t) => {
   fakeFiles(t, {
     '/proc/1/status': 'SigCgt:\t0800000000000000\n',
     '/proc/2/status': 'SigCgt:\t0000000000000200\n',
     '/proc/3/status': '',
   })
-  t.strictSame([1, 2, 3].map(expectsInspectorSignal), [true, false, false])
+  t.strictSame(
+    [1, 2, 3].map((pid) => handlesSignal(pid, 60)),
+    [true, false, false],
+  )
 })

@@ -12,8 +12,8 @@ import {
   type TaskLimit,
 } from '../../../system/processes/task-limit.js'
 
-/** Node.js starts 7 threads at once, and libuv's thread pool at its first use. */
-const nodeThreads = 7
+/** Node.js starts 7 threads at once, stack.c one, and libuv its thread pool at its first use. */
+const nodeThreads = 8
 const defaultThreadPoolSize = 4
 /** A measurement may read every process on the machine. */
 const measurementIntervalMs = 10_000

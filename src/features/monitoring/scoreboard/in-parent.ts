@@ -12,6 +12,7 @@ import { ScoreboardStats } from './parent/scoreboard-stats.js'
 interface RequestTracking {
   readonly hooks: readonly ParentFeature[]
   readonly stats: ScoreboardStats
+  readonly readStackBytes: Scoreboard['readStackBytes']
 }
 
 export function trackRequests(server: ServerView): RequestTracking {
@@ -23,5 +24,6 @@ export function trackRequests(server: ServerView): RequestTracking {
   return {
     hooks: [scoreboard, canarySampler, connectionSampler],
     stats: new ScoreboardStats(server, scoreboard, canarySampler),
+    readStackBytes: (kid, size) => scoreboard.readStackBytes(kid, size),
   }
 }

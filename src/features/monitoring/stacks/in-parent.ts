@@ -16,21 +16,27 @@ import { readTimeScale } from '../../../system/time-scale.js'
 import { findPossiblyBlockedKids } from './blocked-kids.js'
 import { KidInspector } from './inspection.js'
 import { InspectorNotices } from './inspector-notices.js'
+import { KidStack } from './kid-stack.js'
 import { describeBlockingFrame } from './stack-frames.js'
 
 /** How often the parent checks for blocked kids. */
 const checkIntervalMs = 1_000
+const noStackText = '; no stack trace is available'
+
+type ReadStackBytes = (kid: KidNumber, size: number) => Buffer
 
 export class StackCapturer implements ParentFeature {
   readonly #server: ServerView
+  readonly #readStackBytes: ReadStackBytes
   /** One for each built-in kid, except those that a person is debugging. */
-  readonly inspections = new Map<KidNumber, KidInspector>()
+  readonly inspections = new Map<KidNumber, { stack: KidStack; inspector: KidInspector }>()
   /** When each kid's last examination began. */
   readonly #lastCaptureAt = new Map<KidNumber, number>()
   #extraCheckTimer: NodeJS.Timeout | undefined
 
-  constructor(server: ServerView) {
+  constructor(server: ServerView, readStackBytes: ReadStackBytes) {
     this.#server = server
+    this.#readStackBytes = readStackBytes
   }
 
   createKidResource(
@@ -38,19 +44,24 @@ export class StackCapturer implements ParentFeature {
     process: KidProcess,
   ): KidResource | undefined {
     if (!usesBuiltinKid(options.serves)) return undefined
+    const addInspection = (notices: InspectorNotices) => {
+      const read = (size: number) => this.#readStackBytes(identifiers.number, size)
+      this.inspections.set(identifiers.number, {
+        stack: new KidStack(process, read, options),
+        inspector: new KidInspector(process, notices),
+      })
+    }
     if (identifiers.workerOf !== undefined) {
       // Node.js gives the workers of a debugged primary their own ports.
       const primary = this.inspections.get(identifiers.workerOf)
       if (primary === undefined) return undefined
       // A worker writes to the stderr of its primary.
-      this.inspections.set(identifiers.number, new KidInspector(process, primary.inspectorNotices))
+      addInspection(primary.inspector.inspectorNotices)
       return { nodeFlags: inspectorFlags }
     }
     const address = debuggerAddress(options, identifiers.index)
     const notices = new InspectorNotices()
-    if (options.inspectKids === undefined) {
-      this.inspections.set(identifiers.number, new KidInspector(process, notices))
-    }
+    if (options.inspectKids === undefined) addInspection(notices)
     const pauses = options.inspectBrk !== undefined
     // None of the kid's code runs until a debugger attaches, so the kid cannot log this.
     if (pauses && address !== undefined) {
@@ -71,13 +82,17 @@ export class StackCapturer implements ParentFeature {
   /** The result of the last examination, if the kid has been silent since then. */
   getKidActivity(kid: KidNumber): KidActivity | undefined {
     const inspection = this.inspections.get(kid)
-    const { lastResult } = inspection ?? {}
+    const capture = inspection?.stack.lastCapture
     const lastStatusAt = this.#server.parent?.state.kids.get(kid)?.lastStatusAt ?? 0
-    if (lastResult === undefined || lastResult.capturedAt <= lastStatusAt) {
-      return inspection && { missingStackReason: '; no stack trace is available' }
+    if (capture === undefined || capture.capturedAt <= lastStatusAt) {
+      return inspection && { missingStackReason: noStackText }
     }
-    const { stack, call } = lastResult
-    return { stack, stackSummary: stack.length > 0 ? `in ${describeBlockingFrame(stack)}` : call }
+    const { stack, call, whyUnavailable } = capture
+    return {
+      stack,
+      stackSummary: stack.length > 0 ? `in ${describeBlockingFrame(stack)}` : call,
+      ...(whyUnavailable !== '' && { missingStackReason: `${noStackText}: ${whyUnavailable}` }),
+    }
   }
 
   onEvent(event: ReportedEffect): void {
@@ -115,7 +130,7 @@ export class StackCapturer implements ParentFeature {
     )
     for (const kid of suspected.kids) {
       this.#lastCaptureAt.set(kid, now)
-      void this.inspections.get(kid)?.captureActivity()
+      void this.inspections.get(kid)?.stack.capture()
     }
     if (suspected.next >= nextTickAt) return
     this.#extraCheckTimer = setTimeout(() => this.onTick(nextTickAt), suspected.next - now).unref()

@@ -1,50 +1,43 @@
 /**
- * Finds out what a kid is doing, through Node's inspector. Each kid has an Inspection, which is
- * idle until it is used.
+ * Opens a kid's inspector for `ctl profile`, `heap` and `record`, and closes it again. Each kid has
+ * a KidInspector, which is idle until it is used.
  */
 
-import { performance } from 'node:perf_hooks'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import pTimeout from 'p-timeout'
 import type { KidProcess } from '../../../parent/kids/kid-process.js'
 import { explainUnmetRequirements, probeHost } from '../../../parent/server/degradations.js'
 import { InspectorClient } from '../../../system/processes/inspector-client.js'
+import { inspectorSignal } from '../../../system/processes/inspector-signal.js'
 import { uidOfProcess } from '../../../system/processes/process.js'
-import { describeSyscall } from '../../../system/processes/system-call.js'
 import { findListenerUid } from '../../../system/sockets/listening-user.js'
 import type { InspectorNotices } from './inspector-notices.js'
-import { formatFrames } from './stack-frames.js'
-import { captureJsStack, resumeAndClose } from './take-stack.js'
 
 /** How long the inspector may take to open. It opens when JavaScript runs, or at the next event. */
 const openTimeoutMs = 2_000
-/** How long a kid may take to pause. A kid that is waiting for events never does. */
-const pauseTimeoutMs = 1_000
 /** The default time limit for a session, once the inspector is open. */
 const defaultSessionTimeoutMs = 5_000
-/** Enough for about a thousand stack frames. A larger message would block the parent. */
+/** The parent expects only short responses, and a large message would block it. */
 const maxMessageBytes = 1_048_576
 
-/** What a kid was doing when it was examined. */
-interface InspectionResult {
-  /** When it was examined, on the `performance.now` clock. */
-  readonly capturedAt: number
-  /** Innermost frame first; empty if no JavaScript was running or the stack could not be taken. */
-  readonly stack: readonly string[]
-  /** The system call that it was in, as words that follow "it was"; empty if unknown. */
-  readonly call: string
-}
+/*
+ * Node.js opens the inspector twice: when it interrupts JavaScript, and again on the next event
+ * loop turn if it is not open then. So a blocked kid closes it only after two turns, because the
+ * first may have begun already.
+ */
+const closeInspectorScript = `setImmediate(() => setImmediate(() => {
+  // The next time it is to get any free port again.
+  process.debugPort = 0
+  process._debugEnd()
+}))`
 
 export class KidInspector {
-  readonly #kid: Pick<KidProcess, 'pid' | 'openInspector'>
+  readonly #kid: Pick<KidProcess, 'pid' | 'signalIfHandled'>
   readonly inspectorNotices: InspectorNotices
   /**
    * The inspector's last address. It is still open there if the kid's event loop has not turned
    * since.
    */
   #address: string | undefined
-  /** Resolves when the examination in progress ends. */
-  pendingCapture: Promise<void> | undefined
   /** Whether the inspector is in use. */
   isBusy = false
   /**
@@ -54,10 +47,11 @@ export class KidInspector {
   #cannotBeSignalled = false
   /** The kid has waited for the parent to disconnect, so another connection would delay its exit. */
   #isKidExiting = false
-  /** The result of the last examination; undefined until one has finished. */
-  lastResult: InspectionResult | undefined
 
-  constructor(kid: Pick<KidProcess, 'pid' | 'openInspector'>, inspectorNotices: InspectorNotices) {
+  constructor(
+    kid: Pick<KidProcess, 'pid' | 'signalIfHandled'>,
+    inspectorNotices: InspectorNotices,
+  ) {
     this.#kid = kid
     this.inspectorNotices = inspectorNotices
   }
@@ -80,31 +74,6 @@ export class KidInspector {
   }
 
   /**
-   * Finds out what the kid is doing. Never rejects and never takes long. Does nothing while the
-   * inspector is in use.
-   */
-  captureActivity(): Promise<void> {
-    if (this.pendingCapture === undefined && !this.isBusy) {
-      this.pendingCapture = this.#inspectKid().finally(() => {
-        this.pendingCapture = undefined
-      })
-    }
-    return this.pendingCapture ?? Promise.resolve()
-  }
-
-  async #inspectKid(): Promise<void> {
-    const capturedAt = performance.now()
-    // Let the current turn finish checking all kids. Loading the client takes 15 ms the first time.
-    await nextTurn()
-    const frames = await this.withInspector((client) =>
-      captureJsStack(client, pauseTimeoutMs),
-    ).catch(() => undefined)
-    const { pid } = this.#kid
-    const syscall = frames === undefined && pid !== undefined ? describeSyscall(pid) : undefined
-    this.lastResult = { capturedAt, stack: formatFrames(frames ?? []), call: syscall ?? '' }
-  }
-
-  /**
    * Calls `action` with an inspector client, for at most `timeoutMs`. Resolves with undefined if
    * the inspector does not open now.
    * @throws SystemError
@@ -122,7 +91,7 @@ export class KidInspector {
       if (!client) return undefined
       return await action(client).finally(async () => {
         // A timeout or an oversized message ends the connection, but leaves the inspector open.
-        if (!(await resumeAndClose(client)) && !this.#isKidExiting) void this.#closeInspector()
+        if (!(await requestClose(client)) && !this.#isKidExiting) void this.#closeInspector()
       })
     } finally {
       this.isBusy = false
@@ -134,7 +103,7 @@ export class KidInspector {
    * closed again.
    */
   async #openInspector(): Promise<boolean> {
-    this.#cannotBeSignalled = !this.#kid.openInspector()
+    this.#cannotBeSignalled = !this.#kid.signalIfHandled(inspectorSignal)
     if (this.#cannotBeSignalled) return false
     const opened = new Promise<true>((resolve) =>
       this.inspectorNotices.expectAddress((address) => {
@@ -149,7 +118,7 @@ export class KidInspector {
   /** Closes the inspector over a connection of its own, if it is still open. */
   async #closeInspector(): Promise<void> {
     const client = await this.#connect()
-    if (client !== undefined) await resumeAndClose(client)
+    if (client !== undefined) await requestClose(client)
   }
 
   /**
@@ -179,5 +148,21 @@ export class KidInspector {
       this.inspectorNotices.onClientDisconnected()
     })
     return client
+  }
+}
+
+/**
+ * Makes the kid close its inspector as soon as its event loop turns. Returns false if the
+ * connection ended before the kid had confirmed that. Never rejects.
+ */
+export async function requestClose(client: InspectorClient): Promise<boolean> {
+  try {
+    await client.call('Runtime.evaluate', { expression: closeInspectorScript, silent: true })
+    // If a close frame arrives during `process._debugEnd()`, Node.js frees the connection twice.
+    client.terminate()
+    return true
+  } catch {
+    client.close()
+    return false
   }
 }

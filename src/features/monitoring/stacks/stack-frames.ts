@@ -1,4 +1,4 @@
-/** Filters and formats the stack frames that a kid's inspector reports. Pure. */
+/** Filters and formats the stack frames of a kid. Pure. */
 
 import { fileURLToPath } from 'node:url'
 import { escapeInvisibleCharacters } from '../../../parent/kids/sanitize.js'

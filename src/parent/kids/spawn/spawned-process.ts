@@ -1,10 +1,7 @@
 /** Wraps a kid's ChildProcess, and detects its real exit even if the kid hides it with ptrace. */
 
 import type { ChildProcess } from 'node:child_process'
-import {
-  expectsInspectorSignal,
-  inspectorSignal,
-} from '../../../system/processes/inspector-signal.js'
+import { handlesSignal } from '../../../system/processes/inspector-signal.js'
 import { tracerOf } from '../../../system/processes/process.js'
 import { ProcessHandle } from '../../../system/processes/process-handle.js'
 import { onSpawnError, signalProcess } from '../../../system/processes/start-process.js'
@@ -98,14 +95,11 @@ export class SpawnedProcess {
     return sent
   }
 
-  /**
-   * Signals the process to open its inspector, if it handles that signal. Returns whether it was
-   * signaled.
-   */
-  openInspector(): boolean {
+  /** Sends a signal only if the process has a handler for it. Returns whether it was sent. */
+  signalIfHandled(signal: number): boolean {
     const pid = this.pid
-    if (this.#hasEnded || pid === undefined || !expectsInspectorSignal(pid)) return false
-    return this.#handle?.signal(inspectorSignal) === true
+    if (this.#hasEnded || pid === undefined || !handlesSignal(pid, signal)) return false
+    return this.#handle?.signal(signal) === true
   }
 
   /** Handles the `exit` event of the ChildProcess, which ptrace can fake. */

@@ -3,7 +3,10 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { journalEnd, journalOffset } from '../../../../src/features/monitoring/scoreboard/entry.js'
+import {
+  journalOffset,
+  scoreboardFileSize,
+} from '../../../../src/features/monitoring/scoreboard/entry.js'
 import { journalCapacity, journalSizeBytes } from '../../../../src/protocol/journal.js'
 import type { Row } from '../row.js'
 import type { Server } from '../server.js'
@@ -36,7 +39,7 @@ function findScoreboardFile({ pid: parent }: Server, kid: number): string {
     .map((fd) => `/proc/${parent}/fd/${fd}`)
     .find((path) => {
       const { ino, size } = statSync(path, { throwIfNoEntry: false }) ?? {}
-      return size === journalEnd && mappings.includes(` ${ino} `)
+      return size === scoreboardFileSize && mappings.includes(` ${ino} `)
     })
   assert.ok(file, `kid ${kid} has a journal`)
   return file

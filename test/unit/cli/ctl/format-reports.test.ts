@@ -140,7 +140,7 @@ test('ctl stack, listeners, requests and events: missing data is explained or le
     'not running JavaScript: it was reading\n',
   )
   t.equal(formatStackReport({ stack: [], call: '', whyClosed: '' }), 'not running JavaScript\n')
-  t.match(formatStackReport({ stack: [], call: '', whyClosed: 'why' }), /did not open: why\n$/)
+  t.match(formatStackReport({ stack: [], call: '', whyClosed: 'why' }), /available: why\n$/)
   const listener = {
     name: 'a',
     address: 'b',

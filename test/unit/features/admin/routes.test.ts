@@ -225,33 +225,37 @@ function addInspection({ inputs }: ReturnType<typeof setUp>) {
     opens: true,
     whyClosed: '',
     expectedClients: 0,
-    pendingCapture: undefined as Promise<void> | undefined,
-    lastResult: undefined as KidInspection['lastResult'],
     inspectorNotices: { expectClient: () => void inspection.expectedClients++ },
-    async captureActivity() {
-      await nextTurn()
-      inspection.lastResult = { stack: ['f'], call: '' }
-    },
     async withInspector(session: (client: never) => Promise<void>) {
       if (inspection.opens) await session({ address: 'a', closed: new Promise(() => {}) } as never)
     },
   }
-  Object.assign(inputs, { inspections: new Map([[1, inspection]]) })
+  const stack = { capture: async () => ({ stack: ['f'], call: '', whyUnavailable: '' }) }
+  const kidInspection: KidInspection = { stack, inspector: inspection }
+  Object.assign(inputs, { inspections: new Map([[1, kidInspection]]) })
   return inspection
 }
 
-test('/kids/N/stack: waits two seconds for the previous inspection to end', async (t) => {
+test('/kids/N/stack: does not wait for the inspector', async (t) => {
+  const context = setUp(t)
+  addInspection(context).isBusy = true
+  t.match(await context.call('/kids/N/stack'), '{"stack":["f"],"call":"","whyClosed":"",')
+})
+
+test('/kids/N/inspector: waits two seconds for the previous inspection to end', async (t) => {
   const context = setUp(t)
   const inspection = addInspection(context)
   const callAfterBusy = async (ms: number, isBusy: boolean) => {
     inspection.isBusy = true
-    const response = context.call('/kids/N/stack')
+    const response = context
+      .respond('/kids/N/inspector?for=profile')
+      .then(() => 'free', describeRefusal)
     await nextTurn()
     context.clock.advance(ms)
     inspection.isBusy = isBusy
     return response
   }
-  t.match(await callAfterBusy(1_999, false), '{"stack":["f"],')
+  t.equal(await callAfterBusy(1_999, false), 'free')
   t.equal(await callAfterBusy(2_000, true), '409 kid 1 is already being inspected')
 })
 

@@ -73,7 +73,7 @@ export class FakeKid {
       return {
         pid: firstFakePid + this.spec.identifiers.number,
         signal,
-        openInspector: () => false,
+        signalIfHandled: () => false,
       }
     }
     return { output: this.output as unknown as KidOutput, open: openPipe, launch }

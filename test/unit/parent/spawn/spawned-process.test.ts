@@ -57,14 +57,14 @@ test('SpawnedProcess: an ordinary exit has the status from Node.js, and no signa
   report('pidfd', 'dead')
   t.strictSame(exits, [])
   report('node', 'reaped')
-  t.strictSame([spawned.signal('SIGKILL'), spawned.openInspector()], [false, false])
+  t.strictSame([spawned.signal('SIGKILL'), spawned.signalIfHandled(60)], [false, false])
   t.strictSame(exits, [{ code: 0, signal: null }])
   t.strictSame([calls, clock.timerCount], [['kill SIGTERM', 'kill SIGKILL', 'close'], 0])
 })
 
 test('SpawnedProcess: a stopped process that Node.js reports as exited is killed through its pidfd', async (t) => {
   const { spawned, calls, exits, report } = wrapFakeChild(t)
-  t.notOk(spawned.openInspector(), 'a process without a handler for the signal would die')
+  t.notOk(spawned.signalIfHandled(60), 'a process without a handler for the signal would die')
   report('node', 'alive')
   t.ok(spawned.signal('SIGKILL'))
   t.strictSame(exits, [])
@@ -115,7 +115,7 @@ test('SpawnedProcess: a process that faked its exit counts as alive after the pa
 test('SpawnedProcess: a failed spawn has no pidfd, and is never signaled', async (t) => {
   const { clock, spawned, child, calls, exits } = wrapFakeChild(t, { hasPid: false })
   t.strictSame(
-    [spawned.signal('SIGKILL'), spawned.openInspector(), clock.timerCount],
+    [spawned.signal('SIGKILL'), spawned.signalIfHandled(60), clock.timerCount],
     [false, false, 0],
   )
   const spawnError = new Error('EAGAIN')

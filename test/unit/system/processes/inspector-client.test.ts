@@ -4,7 +4,7 @@ import { on, once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import t, { type Test } from 'tap'
 import { type WebSocket, WebSocketServer } from 'ws'
-import { resumeAndClose } from '../../../../src/features/monitoring/stacks/take-stack.js'
+import { requestClose } from '../../../../src/features/monitoring/stacks/inspection.js'
 import { InspectorClient, parseMessage } from '../../../../src/system/processes/inspector-client.js'
 import { withTimeout } from '../../../support/harness/processes.js'
 
@@ -91,11 +91,11 @@ t.test(
   },
 )
 
-t.test('resumeAndClose: sends no close frame to an inspector that is closing itself', async (t) => {
+t.test('requestClose: sends no close frame to an inspector that is closing itself', async (t) => {
   const { client, inspector } = await connect(t)
   const closed = once(inspector, 'close')
   inspector.on('message', (request) => inspector.send(`{"id":${JSON.parse(`${request}`).id}}`))
-  t.equal(await withTimeout(resumeAndClose(client), 'the confirmation'), true)
+  t.equal(await withTimeout(requestClose(client), 'the confirmation'), true)
   const [code] = await withTimeout(closed, 'the end of the connection')
   t.equal(code, 1_006, 'with a close frame, the code is 1005')
 })

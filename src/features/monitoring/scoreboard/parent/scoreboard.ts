@@ -17,6 +17,7 @@ import type { KidActivity, ParentFeature } from '../../../../parent/loop/feature
 import type { ServerView } from '../../../../parent/server/server-view.js'
 import { hasNoSlotLimit } from '../../../../protocol/kid-settings.js'
 import { monotonicOffsetMs } from '../../../../system/event-loop.js'
+import { hasFacility } from '../../../../system/facilities.js'
 import { openSharedMemory } from '../../../../system/files/shared-memory.js'
 import {
   type ConnectionRecord,
@@ -25,13 +26,13 @@ import {
   readConnectionRecord,
 } from '../connection-record.js'
 import {
-  entryFileSize,
   entrySizeBytes,
-  journalEnd,
   journalOffset,
   readClockStepMs,
   readEntry,
   type ScoreboardEntry,
+  scoreboardFileSize,
+  stackOffset,
 } from '../entry.js'
 import { type OutcomeRecord, outcomesOffset, outcomesSizeBytes, readOutcomes } from '../outcomes.js'
 import { FailedAndSlowRequests } from './request-records.js'
@@ -40,8 +41,6 @@ import { describeRunningRequests } from './running-requests.js'
 import { createSlowRequestLog } from './slow-requests.js'
 
 const readBuffer = Buffer.allocUnsafe(entrySizeBytes)
-/** mmap(2) needs a multiple of the page size, which is at most this. The gaps take no memory. */
-const entryStrideBytes = 65_536
 
 /** Where a kid's entry is. Workers share their primary's file, at higher offsets. */
 interface EntryFile {
@@ -77,9 +76,7 @@ export class Scoreboard implements ParentFeature {
     if (!usesBuiltinKid(options.serves)) return undefined
     // Otherwise the parent waits for free slots, or times each request.
     const hasJournal = hasNoSlotLimit(options) && options.connectionTimeout === undefined
-    const size = hasJournal ? journalEnd : entryFileSize
-    const file =
-      workerOf === undefined ? createEntryFile(size) : this.#addEntryToFile(workerOf, size)
+    const file = workerOf === undefined ? createEntryFile() : this.#addEntryToFile(workerOf)
     if (file === undefined) return undefined
     this.#entryFileByKid.set(number, file)
     if (hasJournal && process.pipes !== undefined) process.pipes.journal = openJournal(file)
@@ -94,14 +91,17 @@ export class Scoreboard implements ParentFeature {
   }
 
   /** Makes room for a worker's entry in the file of its primary. */
-  #addEntryToFile(primary: KidNumber, size: number): EntryFile | undefined {
+  #addEntryToFile(primary: KidNumber): EntryFile | undefined {
     const { fd } = this.#entryFileByKid.get(primary) ?? {}
     if (fd === undefined) return undefined
     const takenFiles = [...this.#entryFileByKid.values()].filter((file) => file.fd === fd)
-    let offset = entryStrideBytes
-    while (takenFiles.some((file) => file.offset === offset)) offset += entryStrideBytes
-    // This extends the file, or clears the entry of an earlier worker.
-    writeSync(fd, Buffer.alloc(size), 0, size, offset)
+    let offset = scoreboardFileSize
+    while (takenFiles.some((file) => file.offset === offset)) offset += scoreboardFileSize
+    // This extends the file, and clears the entry of an earlier worker. Only a memfd may keep a
+    // hole for the stack: on a full disk, a write to it would kill the worker with SIGBUS.
+    const zeros = Buffer.alloc(hasFacility('memfd') ? stackOffset : scoreboardFileSize)
+    writeSync(fd, zeros, 0, zeros.length, offset)
+    writeSync(fd, zeros, 0, 1, offset + scoreboardFileSize - 1)
     return { fd, offset }
   }
 
@@ -177,6 +177,13 @@ export class Scoreboard implements ParentFeature {
     return count === size ? readBuffer.subarray(0, size) : undefined
   }
 
+  /** Reads at most `size` bytes of the part in which a kid writes its stack. Never throws. */
+  readStackBytes(kid: KidNumber, size: number): Buffer {
+    const file = this.#entryFileByKid.get(kid)
+    const bytes = Buffer.alloc(Math.min(size, scoreboardFileSize - stackOffset))
+    return file !== undefined && readExactly(file, bytes, stackOffset) ? bytes : Buffer.alloc(0)
+  }
+
   #addEntryTo(kid: KidNumber, sums: RequestTotals): ScoreboardEntry | undefined {
     const entry = this.#warmingKids.has(kid) ? undefined : this.readEntry(kid)
     if (entry === undefined) return undefined
@@ -211,20 +218,23 @@ export class Scoreboard implements ParentFeature {
   }
 }
 
-function createEntryFile(size: number): EntryFile | undefined {
-  const fd = openSharedMemory(size)
+function createEntryFile(): EntryFile | undefined {
+  const fd = openSharedMemory(scoreboardFileSize)
   return fd === undefined ? undefined : { fd, offset: 0 }
 }
 
-/** The kid's pipes stop reading before its file is closed. */
-function openJournal({ fd, offset }: EntryFile): JournalReader {
-  const read = (target: Uint8Array, from: number) => {
-    try {
-      return readSync(fd, target, 0, target.length, offset + journalOffset + from) === target.length
-    } catch {
-      // EIO, if the file is on a disk because there is no memfd.
-      return false
-    }
+/** Returns whether it could fill `target`. */
+function readExactly({ fd, offset }: EntryFile, target: Uint8Array, from: number): boolean {
+  try {
+    return readSync(fd, target, 0, target.length, offset + from) === target.length
+  } catch {
+    // EIO, if the file is on a disk because there is no memfd.
+    return false
   }
+}
+
+/** The kid's pipes stop reading before its file is closed. */
+function openJournal(file: EntryFile): JournalReader {
+  const read = (target: Uint8Array, from: number) => readExactly(file, target, journalOffset + from)
   return new JournalReader({ read, clockOffsetMs: monotonicOffsetMs }, () => performance.now())
 }

@@ -50,13 +50,13 @@ test("Scoreboard: cluster workers share their primary's file, which closes when 
   t.equal(spawn(9, {}, { serves: { kind: 'server' } }).fd, undefined, 'a foreign kid has no file')
   t.equal(spawn(10, { workerOf: 9 }).settings, undefined)
   const spawnWorker = (number: number) => spawn(number, { workerOf: 1 }).settings?.scoreboardOffset
-  t.strictSame([spawnWorker(2), spawnWorker(3)], [65_536, 131_072])
+  t.strictSame([spawnWorker(2), spawnWorker(3)], [2 ** 20, 2 ** 21])
   t.equal(scoreboard.readTotals(), undefined)
 
-  publish(fd, new KidEntry().respond(200).respond(200), 65_536)
+  publish(fd, new KidEntry().respond(200).respond(200), 2 ** 20)
   t.strictSame(scoreboard.readTotals()?.countByKid, new Map([[2, 2]]))
   exit(2)
-  t.equal(spawnWorker(4), 65_536, 'the free entry is reused')
+  t.equal(spawnWorker(4), 2 ** 20, 'the free entry is reused')
   t.equal(scoreboard.readEntry(4), undefined, 'and cleared')
   t.strictSame(
     scoreboard.readTotals()?.sums.countsByStatusClass,

@@ -1,16 +1,15 @@
-/** Examining a real process through its inspector, and what happens if that does not open. */
+/** Opening and closing the inspector of a real process, and what happens if it does not open. */
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
-import { KidInspector } from '../../../../../src/features/monitoring/stacks/inspection.js'
-import { InspectorNotices } from '../../../../../src/features/monitoring/stacks/inspector-notices.js'
 import {
-  captureJsStack,
-  resumeAndClose,
-} from '../../../../../src/features/monitoring/stacks/take-stack.js'
+  KidInspector,
+  requestClose,
+} from '../../../../../src/features/monitoring/stacks/inspection.js'
+import { InspectorNotices } from '../../../../../src/features/monitoring/stacks/inspector-notices.js'
 import { InspectorClient } from '../../../../../src/system/processes/inspector-client.js'
 import { findListenerUid } from '../../../../../src/system/sockets/listening-user.js'
 import { shortTempDirectory } from '../../../../support/harness/addresses.js'
@@ -34,8 +33,8 @@ async function startSpinning(t: Test, directory: string, code: string) {
 
   // The parent normally opens the inspector with a signal. Here it has been open from the start.
   const notices = new InspectorNotices()
-  const openInspector = () => Boolean(setImmediate(() => notices.scanStderr(Buffer.from(stderr))))
-  const inspection = new KidInspector({ pid: kid.pid, openInspector }, notices)
+  const signalIfHandled = () => Boolean(setImmediate(() => notices.scanStderr(Buffer.from(stderr))))
+  const inspection = new KidInspector({ pid: kid.pid, signalIfHandled }, notices)
   const port = Number(/:(\d+)\//.exec(stderr)?.[1])
   const release = () => {
     writeFileSync(join(directory, 'app.cjs.end'), '')
@@ -52,20 +51,14 @@ const spin =
 const scriptOf = (spin: string) =>
   `const fs = require('fs'); ${spin}\nprocess.stdin.on('data', spin)\n`
 
-test('KidInspector: takes a source-mapped stack, then resumes the kid and closes its inspector', async (t) => {
-  const directory = shortTempDirectory(t)
-  const map = { version: 3, sources: ['app.ts'], names: [], mappings: 'AAIE' }
-  writeFileSync(join(directory, 'app.map'), JSON.stringify(map))
-  const code = `${scriptOf(spin)}//# sourceMappingURL=app.map`
-  const { inspection, release } = await startSpinning(t, directory, code)
-  const session = inspection.withInspector(
-    (client) => captureJsStack(client, defaultTimeoutMs),
-    defaultTimeoutMs,
-  )
-  void inspection.captureActivity()
-  t.equal(inspection.pendingCapture, undefined, 'no examination begins during a session')
-  const frame = (await session)?.find(({ name }) => name === 'spin')
-  t.strictSame(frame, { name: 'spin', file: `file://${directory}/app.ts`, line: 5, column: 3 })
+const evaluate = (client: InspectorClient, expression: string) =>
+  client.call('Runtime.evaluate', { expression })
+
+test('KidInspector: a blocked kid closes its inspector after a session, once it resumes', async (t) => {
+  const { inspection, release } = await startSpinning(t, shortTempDirectory(t), scriptOf(spin))
+  const session = inspection.withInspector((client) => evaluate(client, '6 * 7'), defaultTimeoutMs)
+  t.ok(inspection.isBusy)
+  t.hasStrict(await session, { result: { value: 42 } })
   t.notOk(inspection.isBusy)
   await release()
 })
@@ -73,19 +66,16 @@ test('KidInspector: takes a source-mapped stack, then resumes the kid and closes
 test('KidInspector: a session that a suspended kid has not closed hinders neither the next one nor its exit', async (t) => {
   const { kid, inspection, release } = await startSpinning(t, shortTempDirectory(t), scriptOf(spin))
   const abandoned = inspection.withInspector(async (client) => {
-    await captureJsStack(client, defaultTimeoutMs)
+    await evaluate(client, '1')
     kid.kill('SIGSTOP')
-    const call = client.call('Debugger.enable')
+    const call = evaluate(client, '2')
     client.close()
     return call
   }, defaultTimeoutMs)
   await t.rejects(abandoned, /ECONNRESET/)
   kid.kill('SIGCONT')
-  const frames = await inspection.withInspector(
-    (client) => captureJsStack(client, defaultTimeoutMs),
-    defaultTimeoutMs,
-  )
-  t.ok(frames?.some(({ name }) => name === 'spin'))
+  const session = inspection.withInspector((client) => evaluate(client, '3'), defaultTimeoutMs)
+  t.hasStrict(await session, { result: { value: 3 } })
   await release()
   kid.stdin.end()
   t.strictSame(await once(kid, 'exit'), [0, null])
@@ -97,20 +87,19 @@ const spinInChild = `function spin() {
 }`
 
 test('KidInspector: closes the inspector after an oversized message has ended the session', async (t) => {
-  const code = `${scriptOf(spin)}//# sourceMappingURL=data:,${'x'.repeat(2 ** 20)}`
-  const { inspection, release } = await startSpinning(t, shortTempDirectory(t), code)
+  const { inspection, release } = await startSpinning(t, shortTempDirectory(t), scriptOf(spin))
   const session = inspection.withInspector(
-    (client) => captureJsStack(client, defaultTimeoutMs),
+    (client) => evaluate(client, "'x'.repeat(2 ** 20)"),
     defaultTimeoutMs,
   )
   await t.rejects(session, /ECONNRESET/)
   await release()
 })
 
-test('resumeAndClose: a kid in native code closes its inspector, although the session has ended', async (t) => {
+test('requestClose: a kid in native code closes its inspector, although the session has ended', async (t) => {
   const { address, release } = await startSpinning(t, shortTempDirectory(t), scriptOf(spinInChild))
   const session = new AbortController()
-  const closing = resumeAndClose(await InspectorClient.open(address, 2 ** 20, session.signal))
+  const closing = requestClose(await InspectorClient.open(address, 2 ** 20, session.signal))
   await runTurns()
   session.abort()
   t.equal(await closing, false)
@@ -122,22 +111,20 @@ test('KidInspector: says why an inspector did not open', async (t) => {
   const notices = new InspectorNotices()
   let isAllowed = true
   let wasSignaled = false
-  const openInspector = () => {
+  const signalIfHandled = () => {
     wasSignaled = true
     return isAllowed
   }
-  const inspection = new KidInspector({ pid: undefined, openInspector }, notices)
+  const inspection = new KidInspector({ pid: undefined, signalIfHandled }, notices)
 
-  const examination = inspection.captureActivity()
-  t.equal(inspection.captureActivity(), examination, 'callers share one examination')
+  const open = () => inspection.withInspector(async () => 'opened')
+  const session = open()
   await pollUntil(() => wasSignaled, 'the signal')
   clock.advance(2_000)
-  await examination
-  t.strictSame(inspection.lastResult, { capturedAt: 1_000, stack: [], call: '' })
-  t.strictSame([inspection.whyClosed, inspection.pendingCapture], ['', undefined])
+  t.strictSame([await session, inspection.whyClosed], [undefined, ''])
 
   isAllowed = false
-  await inspection.captureActivity()
+  await open()
   t.equal(inspection.whyClosed, 'Node.js does not allow it')
   // The first of these is taken for the late answer to the signal.
   for (const port of [9_228, 9_229])

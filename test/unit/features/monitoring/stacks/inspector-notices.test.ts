@@ -66,11 +66,11 @@ test('KidInspector: an exiting process does not wait for the parent to disconnec
   const notices = new InspectorNotices()
   // On a busy machine, Node.js needs longer to start than an inspector may take to open.
   await once(kid.stderr, 'readable')
-  const openInspector = () => {
+  const signalIfHandled = () => {
     kid.stderr.on('data', (chunk) => notices.scanStderr(chunk))
     return true
   }
-  const inspection = new KidInspector({ pid: kid.pid, openInspector }, notices)
+  const inspection = new KidInspector({ pid: kid.pid, signalIfHandled }, notices)
   const exit = once(kid, 'exit')
   const limit = 60_000
   const startedAt = performance.now()

@@ -7,7 +7,7 @@ import {
   debuggerWarning,
   StackCapturer,
 } from '../../../../../src/features/monitoring/stacks/in-parent.js'
-import type { KidInspector } from '../../../../../src/features/monitoring/stacks/inspection.js'
+import type { KidStack } from '../../../../../src/features/monitoring/stacks/kid-stack.js'
 import type { Options } from '../../../../../src/options/registry.js'
 import type { KidProcess } from '../../../../../src/parent/kids/kid-process.js'
 import type { KidSpec } from '../../../../../src/parent/kids/spawn/kid-spec.js'
@@ -21,14 +21,14 @@ useRealTimeScale()
 function setUp(t: Test, options: Partial<Options> = {}) {
   const clock = new FakeClock(t)
   const server = new ScriptedServer(options, { startKids: 4 })
-  const capturer = new StackCapturer(server.view)
+  const capturer = new StackCapturer(server.view, () => Buffer.alloc(0))
   const examined: number[] = []
   const spawn = (number: number, workerOf?: number) => {
     const spec = { options: server.options, identifiers: { number, index: number - 1, workerOf } }
     const part = capturer.createKidResource(spec as KidSpec, {} as KidProcess)
     const inspection = capturer.inspections.get(number)
     if (inspection !== undefined)
-      inspection.captureActivity = async () => void examined.push(number)
+      Object.assign(inspection.stack, { capture: () => examined.push(number) })
     return part
   }
   const ping = (kid: number) =>
@@ -79,25 +79,27 @@ test("StackCapturer: a captured stack is reported only until the kid's next stat
   const { capturer, spawn } = setUp(t)
   t.equal(capturer.getKidActivity(1), undefined)
   spawn(1)
-  const activityAfter = (capturedAt: number, stack: string[]) => {
-    ;(capturer.inspections.get(1) as KidInspector).lastResult = {
+  const activityAfter = (capturedAt: number, stack: string[], whyUnavailable = '') => {
+    ;(capturer.inspections.get(1)?.stack as KidStack).lastCapture = {
       capturedAt,
       stack,
       call: 'reading x',
+      whyUnavailable,
     }
     return capturer.getKidActivity(1)
   }
   t.strictSame(activityAfter(1_000, ['f']), { missingStackReason: '; no stack trace is available' })
   t.strictSame(activityAfter(1_001, ['f']), { stack: ['f'], stackSummary: 'in f' })
   t.strictSame(activityAfter(1_001, []), { stack: [], stackSummary: 'reading x' })
+  t.equal(activityAfter(1_001, [], 'why')?.missingStackReason, '; no stack trace is available: why')
 })
 
 test("StackCapturer: a cluster worker shares its primary's stderr, and non-Node.js kids are skipped", async (t) => {
   const { server, capturer, spawn } = setUp(t)
   t.strictSame([spawn(1)?.nodeFlags, spawn(2, 1)?.nodeFlags], [inspectorFlags, inspectorFlags])
   t.equal(
-    capturer.inspections.get(2)?.inspectorNotices,
-    capturer.inspections.get(1)?.inspectorNotices,
+    capturer.inspections.get(2)?.inspector.inspectorNotices,
+    capturer.inspections.get(1)?.inspector.inspectorNotices,
   )
   server.options = { ...server.options, serves: { kind: 'server' } as Options['serves'] }
   t.equal(spawn(3), undefined)

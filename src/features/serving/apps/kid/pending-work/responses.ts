@@ -103,7 +103,7 @@ export class AwaitedResponses {
     ].filter(({ key }) => includesBackground || !backgroundKeys.has(key))
     // HTTP requests count even on unref'd sockets, because libraries such as fetch() unref them.
     const requested = this.#requests.socketsAwaitingResponse(allSockets, includesBackground)
-    // Ignore the inspector connection, which the parent opens to a blocked kid.
+    // Ignore the inspector connection, which the parent opens for a profile.
     const debuggerPort = Number(new URL(loadBuiltinModule('inspector').url() ?? 'ws://none').port)
     const connections = [...byTraffic, ...this.#connectionsOf(requested)].filter(
       ({ localPort = -1 }) => !this.#listeningPorts.has(localPort) && localPort !== debuggerPort,

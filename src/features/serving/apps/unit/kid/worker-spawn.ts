@@ -104,7 +104,7 @@ export function spawnWorker(
 
 /**
  * When a primary's inspector opens, node:cluster opens those of all workers too. The parent opens
- * it for stack traces, and nothing would close the workers' inspectors again.
+ * it for profiles, and nothing would close the workers' inspectors again.
  */
 function keepInspectorsClosed(): void {
   const emitter: NodeJS.EventEmitter = process

@@ -8,10 +8,7 @@ import type {
   LaunchEvents,
   RunningProcess,
 } from '../../../../../parent/kids/kid-process.js'
-import {
-  expectsInspectorSignal,
-  inspectorSignal,
-} from '../../../../../system/processes/inspector-signal.js'
+import { handlesSignal } from '../../../../../system/processes/inspector-signal.js'
 import { sessionOf } from '../../../../../system/processes/process.js'
 import { ProcessHandle } from '../../../../../system/processes/process-handle.js'
 import { readProcessStat } from '../../../../../system/processes/stat.js'
@@ -72,10 +69,8 @@ export class WorkerProcess implements RunningProcess {
     return this.pid !== undefined && signalByPid(this.pid, name)
   }
 
-  openInspector(): boolean {
-    return (
-      this.pid !== undefined && expectsInspectorSignal(this.pid) && this.signal(inspectorSignal)
-    )
+  signalIfHandled(signal: number): boolean {
+    return this.pid !== undefined && handlesSignal(this.pid, signal) && this.signal(signal)
   }
 
   reportExit(end: KidExit): void {

@@ -191,7 +191,7 @@ test('WorkerProcess: attaches only once, to a child of its primary, and reports 
   const { reports, events } = recordLaunch()
   const worker = new WorkerProcess(events)
   const fdCount = listOpenFds().length
-  t.strictSame([worker.signal(0), worker.openInspector()], [false, false])
+  t.strictSame([worker.signal(0), worker.signalIfHandled(60)], [false, false])
   t.strictSame(
     [worker.attachToPid(pid, stranger.pid), worker.attachToPid(pid, pid)],
     [false, false],
@@ -200,7 +200,7 @@ test('WorkerProcess: attaches only once, to a child of its primary, and reports 
     [worker.attachToPid(pid, process.pid), worker.attachToPid(pid, process.pid)],
     [true, false],
   )
-  t.strictSame([worker.pid, worker.openInspector()], [pid, false])
+  t.strictSame([worker.pid, worker.signalIfHandled(60)], [pid, false])
   t.strictSame([worker.signal('SIGTERM'), worker.wasKilled], [true, false])
   for (const code of [1, 2]) worker.reportExit({ code, signal: null })
   t.equal(listOpenFds().length, fdCount)
