@@ -171,8 +171,11 @@ test('control routes: a failed operation gets a 409, and every request is logged
   const { server, call } = setUp(t)
   const fail = (...args: unknown[]) => Promise.reject(new Error(JSON.stringify(args)))
   server.service = { reload: fail, reloadWithEnvironment: fail, rollback: fail, upgrade: fail }
-  t.equal(await call('/reload?force=yes'), '409 [{"force":true}]')
-  t.equal(await call('/environment', { body: '{"A":"b"}' }), '409 [{"A":"b"},{"force":false}]')
+  t.equal(await call('/reload?force=yes'), '409 [{"force":true,"strict":false}]')
+  t.equal(
+    await call('/environment', { body: '{"A":"b"}' }),
+    '409 [{"A":"b"},{"force":false,"strict":false}]',
+  )
   t.equal(await call('/rollback', { client: {} as never }), '409 []')
   t.strictSame(server.lines, [
     'info: admin command: /reload?force=yes, by process 7 of user 8',

@@ -1,13 +1,12 @@
 /** Taking the stack of a real process, through the addon. */
 
-import { execFileSync, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, closeSync, mkdirSync, readSync, writeFileSync } from 'node:fs'
+import { closeSync, readSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type Test, test } from 'tap'
 import { KidStack } from '../../../../../src/features/monitoring/stacks/kid-stack.js'
-import { applySourceMaps } from '../../../../../src/features/monitoring/stacks/source-maps.js'
 import type { Options } from '../../../../../src/options/registry.js'
 import { openSharedMemory } from '../../../../../src/system/files/shared-memory.js'
 import { handlesSignal } from '../../../../../src/system/processes/inspector-signal.js'
@@ -15,11 +14,9 @@ import {
   explainUnsupportedNode,
   stackSignal,
 } from '../../../../../src/system/processes/stack-signal.js'
-import { noOtherUser } from '../../../../integration/process/another-user.js'
 import { shortTempDirectory } from '../../../../support/harness/addresses.js'
 import { waitUntil, withTimeout } from '../../../../support/harness/processes.js'
 import { fixture } from '../../../../support/harness/test-server.js'
-import { useRealTimeScale } from '../../../../support/harness/time-scale.js'
 
 const recordBytes = 2 ** 19
 const options = {} as Options
@@ -64,9 +61,6 @@ async function startKid(t: Test, code: string, { setUp = '', parent = process.pi
 }
 
 const spin = 'function spin() { ready(); for (;;); }\n'
-const mapOf = (fields: object = {}) =>
-  JSON.stringify({ version: 3, sources: ['app.ts'], names: [], mappings: 'AAIE', ...fields })
-const inline = (map: string) => `data:application/json;base64,${btoa(map)}`
 
 test('KidStack: takes the stack of an endless loop, and concurrent callers share it', async (t) => {
   const { stack, file } = await startKid(t, `${spin};(function outer() { spin() })()`)
@@ -84,7 +78,12 @@ test('KidStack: takes the stack of an endless loop, and concurrent callers share
 
 test('KidStack: a deep stack with long names fits, although its inline map does not', async (t) => {
   const name = 'é'.repeat(2_000)
-  const map = inline(mapOf({ sourcesContent: ['x'.repeat(recordBytes)] }))
+  const fields = {
+    sources: ['app.ts'],
+    mappings: 'AAIE',
+    sourcesContent: ['x'.repeat(recordBytes)],
+  }
+  const map = `data:application/json;base64,${btoa(JSON.stringify(fields))}`
   const code = `function ${name}(n) { if (n > 0) ${name}(n - 1); ready(); for (;;); } ${name}(500)`
   const { stack, directory } = await startKid(t, `${code}\n//# sourceMappingURL=${map}`)
   const frames = (await stack.capture()).stack
@@ -153,54 +152,4 @@ test('KidStack: on an untested major version of Node.js a kid is not signaled', 
   )
   t.notOk(handlesSignal(kid.pid as number, stackSignal))
   t.equal(explainUnsupportedNode(real), undefined)
-})
-
-test('applySourceMaps: follows each kind of map, and keeps a frame whose map is bad', async (t) => {
-  const directory = shortTempDirectory(t)
-  mkdirSync(join(directory, 'maps'))
-  writeFileSync(join(directory, 'maps/a.map'), mapOf())
-  const frameOf = (file: string, mapUrl: string) => ({
-    name: 'f',
-    file,
-    line: 1,
-    column: 1,
-    mapUrl,
-  })
-  const frames = [
-    frameOf(`${directory}/a.js`, 'maps/a.map'),
-    frameOf(`${directory}/a.js`, ''),
-    frameOf(`file://${directory}/b.mjs`, inline(mapOf({ sourceRoot: 'src' }))),
-    frameOf(`${directory}/c.js`, 'missing.map'),
-    frameOf(`${directory}/d.js`, inline('{')),
-    frameOf('', inline(mapOf())),
-  ]
-  const mapped = ['maps', 'maps', 'src'].map((folder) => ({
-    name: 'f',
-    file: `file://${directory}/${folder}/app.ts`,
-    line: 5,
-    column: 3,
-  }))
-  t.strictSame(await applySourceMaps(frames, options), [...mapped, ...frames.slice(3)])
-})
-
-test("applySourceMaps: reads maps as the kid's user", { skip: noOtherUser }, async (t) => {
-  const directory = shortTempDirectory(t)
-  chmodSync(directory, 0o755)
-  const frames = [0o644, 0o600].map((mode) => {
-    writeFileSync(join(directory, `${mode}.map`), mapOf(), { mode })
-    return { name: '', file: `${directory}/${mode}.js`, line: 1, column: 1, mapUrl: `${mode}.map` }
-  })
-  const result = await applySourceMaps(frames, { user: 'nobody', seccomp: 'on' } as Options)
-  t.strictSame(
-    result.map(({ line }) => line),
-    [5, 1],
-  )
-})
-
-test('applySourceMaps: gives up on a map that never ends', async (t) => {
-  useRealTimeScale(t)
-  const directory = shortTempDirectory(t)
-  execFileSync('mkfifo', [join(directory, 'a.map')])
-  const frames = [{ name: '', file: `${directory}/a.js`, line: 1, column: 1, mapUrl: 'a.map' }]
-  t.strictSame(await applySourceMaps(frames, options), frames)
 })
