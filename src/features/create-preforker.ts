@@ -137,7 +137,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     messaging: messages,
     oldParent,
   })
-  return { admin, messages, schedule, clientLimits }
+  return { admin, messages, schedule, clientLimits, apps }
 }
 
 function createServer(

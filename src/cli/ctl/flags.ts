@@ -31,7 +31,7 @@ const commandsByFlag: Readonly<Record<string, readonly CommandName[]>> = {
   '--seconds': ['profile', 'record', 'leaks'],
   '--all': ['status'],
   '--ready': ['status'],
-  '--force': ['reload', 'restart'],
+  '--force': ['reload', 'restart', 'upgrade'],
   '--strict': ['reload', 'restart'],
   '--canary': ['reload', 'restart'],
   '--update-env': ['reload', 'restart', 'upgrade'],
@@ -100,7 +100,7 @@ function createAdminCommands(run: Parameters<Subcommand['create']>[0]): Command[
       .option('--all', 'Show the details of status on a terminal too.')
       .option('--ready', 'Make status fail unless /readyz would answer 200, for a health check.')
       .option('--seconds <N>', 'Duration of profile (default: 5), record (60) and leaks (10).')
-      .option('--force', 'Reload without checking the new release on real traffic.')
+      .option('--force', 'Deploy without checking the ports or the responses of the new release.')
       .option('--strict', 'Fail unless the new release passes the check on real traffic.')
       .option(
         '--canary <TIME>',

@@ -114,6 +114,8 @@ export function portWaitMs({ listenDelayMs }: ListenerView): number {
  * Until then, clients wait in the backlog.
  */
 export function shutDownUnservedListeners(step: Step): void {
+  // The other parent holds the same sockets, and may yet serve them.
+  if (step.state.isUpgrading) return
   for (const listener of step.state.listeners) {
     if (!listener.open || isListenerServed(step.state, listener.number)) continue
     const kids = [...step.state.kids.values()].filter((kid) => !isExiting(kid))

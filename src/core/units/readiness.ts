@@ -33,6 +33,14 @@ export function unitReadyTime(state: State, primary: Kid, unit: ClusterUnit): nu
   const oldKids = [...state.kids.values()].filter(
     (kid) => kid.stage === 'up' && primaryOrSelf(state, kid) !== primary,
   )
+  const served = state.listeners.filter(({ number }) =>
+    [primary, ...workers].some((kid) => servesListener(kid, number)),
+  )
+  const lacksRequiredPort = rules.requiredPorts?.some(
+    ({ port, listeners }) =>
+      !served.some(({ number, opened }) => listeners.includes(number) || opened?.port === port),
+  )
+  if (lacksRequiredPort && (oldKids.length > 0 || rules.isTrialRun)) return Number.POSITIVE_INFINITY
   // In a trial the old kids are unknown, but the listeners that they serve are open.
   const lacksPort = state.listeners.some(
     ({ number, open }) =>

@@ -12,6 +12,14 @@ export interface UnitStartRules {
   readonly isTrialRun: boolean
   /** In an upgrade, how many listening workers the old parent has. Otherwise 0. */
   readonly oldParentWorkerCount: number
+  /** Without these it is not up while old kids serve. */
+  readonly requiredPorts?: readonly RequiredPort[]
+}
+
+/** A port or a socket's path, and the listeners that were there when the unit began. */
+export interface RequiredPort {
+  readonly port: number | string
+  readonly listeners: readonly number[]
 }
 
 /** The state of a unit, stored in its primary's record. */

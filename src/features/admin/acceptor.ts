@@ -170,6 +170,11 @@ export function createAcceptor(
     get isClosed(): boolean {
       return isClosed
     },
+    /** Leaves new clients in the backlog, for another process, until `resume`. */
+    pause: () => watch.stop(),
+    resume() {
+      if (!isClosed) resumeAccepting()
+    },
     /** Closes the listener and accepts from another one. Connected clients stay. */
     switchTo(successor: Listener) {
       watch.close()

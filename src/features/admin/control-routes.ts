@@ -80,8 +80,8 @@ export function createControlRoutes(
       const { cuts } = drainCuts.report(startedAt)
       return { body: cuts.length === 0 ? { ok: true } : { ok: true, cuts } }
     },
-    // ?node=PATH switches to that Node.js, with the variables in the body. Responds when the new
-    // parent is up.
+    // ?node=PATH switches to that Node.js, with the variables in the body. ?force=yes may drop
+    // ports. Responds when the new parent is up.
     '/upgrade': async ({ query, body }) => {
       const { service } = server
       if (service === undefined) throw new HttpError(409, 'only a service can be upgraded')
@@ -89,6 +89,7 @@ export function createControlRoutes(
       if (node !== null && !/^\/[^\0]+$/.test(node))
         throw new HttpError(400, 'node must be an absolute path')
       const update = node === null ? undefined : { node, variables: parseVariables(body || '{}') }
+      if (parseReloadMode(query).force) service.forceNextUpgrade()
       await respondConflictOnFailure(() =>
         update ? service.upgradeWith(update) : service.upgrade(),
       )

@@ -114,6 +114,8 @@ export function createAdminInterface(
             : await openListeners([address], adminBacklog)
         for (const listener of listeners) {
           const acceptor = startAccepting(option, address, listener)
+          // Commands are for the old parent until the handover, because it can cancel the upgrade.
+          if (option === 'control' && inheritedListeners.length > 0) acceptor.pause()
           leftListeners.push({
             key,
             acceptor,
@@ -155,6 +157,9 @@ export function createAdminInterface(
     createKidResource: ({ identifiers }) =>
       collector.drainCuts.createKidResource(identifiers.number),
     onKidExit: (kid, exit, ending) => collector.recordExit(kid, exit, ending),
+    onReady() {
+      for (const { acceptor } of leftListeners) acceptor.resume()
+    },
     stopAcceptingForHandover() {
       for (const { acceptor } of leftListeners) acceptor.handOver()
     },

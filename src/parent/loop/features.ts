@@ -8,6 +8,7 @@ import type { MemoryReading } from '../../core/pool/memory.js'
 import type { StateView } from '../../core/state-view.js'
 import type { ListenAddress } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
+import type { Port } from '../../protocol/kid-settings.js'
 import type { Answers, Data, KidAnswerer, ServerStore } from '../../protocol/messaging.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { KidExit, KidLauncher, KidResourceFactory } from '../kids/kid-process.js'
@@ -40,6 +41,8 @@ export interface Handover {
   readonly listeningWorkerCount: number
   /** The state of features/operations/schedule, if the old parent has a schedule. */
   readonly schedule?: unknown
+  /** Undefined if the old parent is too old to say. */
+  readonly oldKids?: OldKids | undefined
   /** Takes the listeners of a configured address; each can be claimed once. `name` renames them. */
   claimListeners(key: string, name?: string): Listener[]
   /** Takes all remaining listeners. */
@@ -216,8 +219,7 @@ export interface AppSupport {
   /** Returns a launcher if a node:cluster primary spawns this kid instead of the parent. */
   launcherFor(kid: KidSpec): KidLauncher | undefined
   onKidSpawned(kid: KidNumber, pid: number): void
-  /** Called before a reload or a rollback spawns its first kid. */
-  beforeReload(kind: ReloadKind): void
+  readonly ports: PortGuard
   /** The error of an app's failed `listen()`, which explains why no kid could start. */
   readonly listenError: Error | undefined
 }
@@ -269,4 +271,27 @@ export interface ServerMessaging {
   askAll(type: string, data: Data, options?: { timeout?: number }): Promise<Answers>
   answer(type: string, answerer: KidAnswerer): void
   readonly store: ServerStore
+}
+
+/** What a new parent needs to know about the kids of the old one. */
+export interface OldKids {
+  /** The ports that the new kids must open. */
+  readonly ports: readonly Port[]
+  /** Whether they serve until the new parent is up. */
+  readonly areServing: boolean
+}
+
+/** Keeps a reload or an upgrade from succeeding without the ports of the old kids. */
+export interface PortGuard {
+  /** Returns the required ports. `options` are those of a reload, and undefined in an upgrade. */
+  beforeChange(isForced: boolean, options?: Options): readonly Port[]
+  /** Names the ports that keep a starting kid from being up, once its app has opened any. */
+  describeWaitOf(kid: KidNumber): string | undefined
+  /**
+   * Undefined if the kids that are up have the required ports. Rejects with a KidError after
+   * `readyTimeout`, or when `givesUp` says so.
+   */
+  waitForPorts(givesUp: (waitedMs: number) => boolean): Promise<void> | undefined
+  /** The same in a new parent whose kids are up. A failure stops the server. */
+  waitBeforeTakeover(): Promise<void>
 }

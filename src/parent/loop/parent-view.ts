@@ -47,7 +47,7 @@ export interface ParentView {
   backlogLengths(): number[]
 
   dispatch(event: FeatureEvent): void
-  sendCommand(command: HeapCommand, kid: KidNumber): void
+  sendCommand(command: HeapCommand | 'proceed', kid: KidNumber): void
   pingSilentKids(): Promise<void>
   signalKid(kid: KidNumber, signal: NodeJS.Signals): boolean
   killKid(kid: KidNumber): void

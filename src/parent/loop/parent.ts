@@ -122,7 +122,7 @@ export class Parent extends AcceptLoop implements ParentView {
    * before the `stop` event.
    */
   sendCommand(
-    type: 'interrupt' | 'closing' | 'hurry' | 'awaited' | HeapCommand,
+    type: 'interrupt' | 'closing' | 'hurry' | 'awaited' | 'proceed' | HeapCommand,
     only?: KidNumber,
   ): void {
     for (const kid of only === undefined ? this.state.kids.keys() : [only])

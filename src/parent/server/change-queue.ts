@@ -59,6 +59,12 @@ export class ChangeQueue {
     return this.#queuedRequests.size > 0
   }
 
+  /** Whether an upgrade is the next change. */
+  get isUpgradeNext(): boolean {
+    const [next] = this.#queuedRequests.keys()
+    return next === 'upgrade'
+  }
+
   /**
    * Queues a change, which starts when all earlier ones are done. Of several queued changes of one
    * kind, only the last is performed, and all callers get its result.

@@ -216,6 +216,7 @@ export class ServerLifecycle {
           .sort((a, b) => Number(isSocketActivated(b)) - Number(isSocketActivated(a)))
       }
       await this.#startParent(on, handover)
+      await this.features.apps?.ports.waitBeforeTakeover()
     } catch (error) {
       handover?.discard(firstLineOfError(error))
       if (this.reporter.log.isSeparateFromStderr)

@@ -41,7 +41,7 @@ import {
   resolveCanaryCheck,
   validateReloadMode,
 } from './reload-mode.js'
-import type { DeadKid } from './startup-exits.js'
+import { type DeadKid, slowStartMs } from './startup-exits.js'
 import { isRunning, outcomeOf } from './states.js'
 import { assertNotKidWritable } from './writable-paths.js'
 
@@ -311,20 +311,36 @@ export class ReloadController {
     this.#lifecycle.reporter.emit('reloadFailed', { reason })
   }
 
-  /** Completes a reload whose new kids have taken over. */
-  onReloaded({ generation, check }: ReportedEffectOf<'reloaded'>): void {
-    const { releases } = this.#lifecycle.parent as Parent
+  /** Completes a reload whose new kids have taken over, once they have the old kids' ports. */
+  async onReloaded({ generation, check }: ReportedEffectOf<'reloaded'>): Promise<void> {
+    const { features, reporter } = this.#lifecycle
+    const parent = this.#lifecycle.parent as Parent
+    const result = this.#reloadResult
+    const signal = this.#reloadAbortSignal
+    this.#lifecycle.notifyReloadEnded(true)
+    try {
+      const wait = features.apps?.ports.waitForPorts(
+        (waitedMs) =>
+          signal.aborted || (waitedMs > slowStartMs && this.changeQueue.hasQueuedChange),
+      )
+      if (wait !== undefined) await wait
+    } catch (error) {
+      // A stop has settled the result already.
+      if (signal.aborted) return
+      parent.rejectRelease(generation)
+      return this.#failReload(result, new KidError(`reload failed: ${firstLineOfError(error)}`))
+    }
     this.lastReport = {
       generation,
-      release: releases.releaseOf(generation).directory,
+      release: parent.releases.releaseOf(generation).directory,
       check: describeCheck(check, this.#checkSkipReason),
     }
-    this.#lifecycle.reporter.logger.info(
+    reporter.logger.info(
       { event: 'reload.completed', ...this.lastReport },
       `reloaded: generation ${generation} is serving`,
     )
-    this.#lifecycle.notifyReloadEnded(true)
-    this.#reloadResult.settle()
+    reporter.emit('reload', { generation })
+    result.settle()
   }
 
   /**
@@ -512,7 +528,7 @@ export class ReloadController {
       `reloads: starting generation ${parent.state.generations.last + 1}`,
     )
     this.#lifecycle.startupExits.beginReload()
-    this.#lifecycle.features.apps?.beforeReload(kind)
+    this.#lifecycle.features.apps?.ports.beforeChange(kind !== 'normal', release.options)
     // Set up the result first, because the reload may finish synchronously.
     const result = new Deferred()
     this.#reloadResult = result

@@ -61,6 +61,8 @@ export interface ServerService {
   stop(options: { graceful: boolean }): Promise<void>
   upgrade(): Promise<void>
   upgradeWith(environment: UpgradeEnvironment): Promise<void>
+  /** Lets the next upgrade drop ports. */
+  forceNextUpgrade(): void
   /** Whether `preforkd ctl upgrade` can reach this server, and would not be refused. */
   canUpgrade(): boolean
   /** What the last reload or upgrade could not apply. */

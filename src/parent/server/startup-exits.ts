@@ -41,8 +41,8 @@ export class StartupExitTracker {
   /** The worker whose crash failed its unit's startup, and its exit. */
   #blamedWorkerNumber: number | undefined
   #blamedWorkerDeath: DeadKid | undefined
-  /** Kids that missed `readyTimeout`. */
-  readonly #timedOutKids = new Set<number>()
+  /** Kids that missed `readyTimeout`, each with the ports that it lacked, if that was the cause. */
+  readonly #timedOutKids = new Map<number, string | undefined>()
   readonly #violationsByKid = new Map<number, string>()
 
   /** Records a kid's exit. Returns the exits to log now: none until the first kid has been up. */
@@ -84,8 +84,8 @@ export class StartupExitTracker {
   }
 
   /** Records that a kid missed `readyTimeout`. */
-  onReadyTimeout(kid: number): void {
-    this.#timedOutKids.add(kid)
+  onReadyTimeout(kid: number, portWait = this.#timedOutKids.get(kid)): void {
+    this.#timedOutKids.set(kid, portWait)
   }
 
   /**
@@ -128,7 +128,9 @@ export class StartupExitTracker {
       this.#unloggedExits.find(({ isWorker }) => !isWorker) ??
       placeholderDeadKid
     const timeoutText =
-      this.#timedOutKids.size > 0 ? describeReadyTimeout(options, this.#hasAnyKidBeenUp) : undefined
+      this.#timedOutKids.size > 0
+        ? describeReadyTimeout(options, this.#hasAnyKidBeenUp, this.#timedOutKids.get(deadKid.kid))
+        : undefined
     const StartError = options.autoRestart === 'off' ? NoRestartError : KidError
     return (isOutputShown) => {
       const sentence = describeStartFailure(deadKid, timeoutText)
@@ -148,7 +150,7 @@ export class StartupExitTracker {
   captureReloadFailure(kid: number, servingText: string, options: Options): () => KidError {
     const deadKid = this.#lastEarlyDeath
     const timeoutText = this.#timedOutKids.has(kid)
-      ? describeReadyTimeout(options, this.#hasAnyKidBeenUp)
+      ? describeReadyTimeout(options, this.#hasAnyKidBeenUp, this.#timedOutKids.get(kid))
       : undefined
     return () => {
       const sentence = describeStartFailure(this.#blamedWorkerDeath ?? deadKid, timeoutText)
@@ -201,13 +203,11 @@ function addressInUseHint(sentence: string, { serves, listen }: Options): string
 }
 
 /** Describes a kid that missed `readyTimeout`. If another kid was up, the app does listen. */
-function describeReadyTimeout(options: Options, wasAnyUp: boolean): string {
+function describeReadyTimeout(options: Options, wasAnyUp: boolean, portWait?: string): string {
   const { readyTimeout, serves } = options
   const hint = hasClients(options) && !wasAnyUp ? `: ${listenOffHint}` : ''
-  const reason =
-    serves.kind === 'app'
-      ? `${serves.path} ${describePendingStartupStep(options)}, or is still busy${hint}`
-      : 'its setup may never finish'
+  const step = portWait ?? `${describePendingStartupStep(options)}, or is still busy${hint}`
+  const reason = serves.kind === 'app' ? `${serves.path} ${step}` : 'its setup may never finish'
   // Without a timeout of its own, only a queued change can have ended the wait.
   if (!hasReadyTimeout(options))
     return `was still starting when another reload, a rollback or an upgrade displaced it; ${reason}`

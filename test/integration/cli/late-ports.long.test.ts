@@ -203,7 +203,11 @@ test('app ports: reloaded code can listen on a new port, and on a socket path th
       process.on('SIGTERM', () => { rmSync('app.sock', { force: true }); process.exit(0) })`,
     )
   writeApp(port)
-  const run = new CliRun(t, ['--kids', '2', '--ready-timeout', '15s', 'server.js'], { cwd })
+  const run = new CliRun(
+    t,
+    ['--kids', '2', '--ready-timeout', '15s', '--reload-check', 'off', 'server.js'],
+    { cwd },
+  )
   t.same(new Set((await run.ready()).addresses), new Set([`[::]:${port}`, `unix:${path}`]))
   t.equal(await fetchBody(path), `at ${port}`)
   writeApp(port + 1)

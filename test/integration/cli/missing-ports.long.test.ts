@@ -1,4 +1,4 @@
-/** `preforkd reload` names the ports that it has waited for in vain, and no others. */
+/** `preforkd reload --force` names the ports that it has waited for in vain, and no others. */
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,7 +12,6 @@ interface Row {
   readonly next: string
   /** `PORT` and `OTHER` stand for the two ports. */
   readonly flags?: readonly string[]
-  readonly reloadFlags?: readonly string[]
   /** How the command names the second port, if it does. */
   readonly missing?: string
 }
@@ -27,7 +26,7 @@ const rows: Record<string, Row> = {
     old: both,
     next: 'open(port)',
     flags: shortWait,
-    missing: '127.0.0.1:OTHER',
+    missing: 'port OTHER',
   },
   'a dropped port of the option listen is named': {
     old: both,
@@ -39,7 +38,7 @@ const rows: Record<string, Row> = {
     old: inWorker(both),
     next: inWorker('open(port)'),
     flags: shortWait,
-    missing: '127.0.0.1:OTHER',
+    missing: 'port OTHER',
   },
   'a late port of the option listen is not named': {
     old: both,
@@ -48,7 +47,7 @@ const rows: Record<string, Row> = {
   },
 }
 
-async function deployRow(t: Test, { old, next, flags = [], reloadFlags = [], missing }: Row) {
+async function deployRow(t: Test, { old, next, flags = [], missing }: Row) {
   const port = await freePorts(2)
   const withPorts = (text: string) =>
     text.replace('PORT', `${port}`).replace('OTHER', `${port + 1}`)
@@ -63,13 +62,12 @@ async function deployRow(t: Test, { old, next, flags = [], reloadFlags = [], mis
     )
   writeApp('old', old)
   const control = ['--control', join(cwd, 'control')]
-  const kids = flags.includes('--single') ? [] : ['--kids', '1']
-  const args = [...kids, ...control, ...flags.map(withPorts), 'app.cjs']
+  const args = ['--kids', '1', ...control, ...flags.map(withPorts), 'app.cjs']
   const run = new CliRun(t, args, { cwd })
   await run.ready()
   await run.logged(/^opened/, old.includes(both) ? 2 : 1)
   writeApp('new', next)
-  const output = await runForStdout(t, ['reload', ...control, ...reloadFlags])
+  const output = await runForStdout(t, ['reload', ...control, '--force'])
   t.strictSame(
     output.match(/^the new release .*/gm),
     missing === undefined ? null : [`the new release has not opened ${withPorts(missing)} so far`],
@@ -78,11 +76,11 @@ async function deployRow(t: Test, { old, next, flags = [], reloadFlags = [], mis
   await run.stop(t)
 }
 
-test('reload command', async (t) => {
+test('reload --force', async (t) => {
   t.jobs = 4
   await Promise.all(
     Object.entries(rows).map(([title, row]) =>
-      t.test(`reload command: ${title}`, (t) => deployRow(t, row)),
+      t.test(`reload --force: ${title}`, (t) => deployRow(t, row)),
     ),
   )
 })

@@ -120,6 +120,26 @@ for (const [title, listeners, waitMs] of [
   })
 }
 
+test('cluster unit: is not up without a required port while the old one serves', async (t) => {
+  for (const end of ['opens it', 'opens it on another host', 'outlives the old unit']) {
+    const scene = UnitScene.running()
+    scene.rules = { ...scene.rules, requiredPorts: [{ port: 80, listeners: [0] }] }
+    const primary = scene.reload()
+    const [worker = 0] = scene.fork(primary, 1)
+    scene.listen(worker, 1)
+    t.strictSame(kidsOf(scene.advance(600_000), 'up'), [], end)
+    const effects: Effect[] = []
+    if (end === 'opens it') effects.push(...scene.listen(worker))
+    else if (end === 'outlives the old unit') effects.push(...scene.reap(1))
+    else {
+      scene.dispatch({ type: 'opened', listener: 2, depthKnown: true, port: 80 })
+      effects.push(...scene.listen(worker, 2))
+    }
+    effects.push(...scene.turn(), ...scene.advance(11_000))
+    t.strictSame(kidsOf(effects, 'up'), [worker, primary], end)
+  }
+})
+
 test('cluster unit: one with fewer workers than the old release is up within readyTimeout', async (t) => {
   const scene = UnitScene.running({ readyTimeout: 4_000 })
   scene.listen(scene.fork(scene.reload(), 1)[0] as number)

@@ -279,6 +279,11 @@ export class Service {
     return this.upgrade()
   }
 
+  /** See `ServerService.forceNextUpgrade`. @internal */
+  forceNextUpgrade(): void {
+    this.#upgrade.isNextForced = true
+  }
+
   /** See `ServerService.canUpgrade`. @internal */
   canUpgrade(): boolean {
     return this.#server.options.control !== undefined && this.#upgrade.refusalReason === undefined

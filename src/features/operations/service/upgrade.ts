@@ -9,12 +9,12 @@ import type { Duplex } from 'node:stream'
 import { firstLineOfError, UsageError } from '../../../common/errors.js'
 import { countServingWorkers } from '../../../core/units/members.js'
 import { hasClients } from '../../../options/listen-address.js'
-import type { KeyedListener } from '../../../parent/loop/features.js'
+import type { AppSupport, KeyedListener } from '../../../parent/loop/features.js'
 import type { Server } from '../../../parent/server/server.js'
 import type { UpgradeEnvironment } from '../../../parent/server/server-view.js'
 import { slowStartMs } from '../../../parent/server/startup-exits.js'
 import { isRunning, isStopping, outcomeOf } from '../../../parent/server/states.js'
-import { hasClientLimits } from '../../../protocol/kid-settings.js'
+import { formatPorts, hasClientLimits, type Port } from '../../../protocol/kid-settings.js'
 import {
   resolveCommandForNode,
   resolvePreforkdCommand,
@@ -41,6 +41,9 @@ const stopMarginMs = 5_000
  */
 const reservedKidNumbers = 100
 
+/** How often a slow upgrade checks whether another change waits behind it. */
+const queuePollIntervalMs = 200
+
 /** The features that have something to hand over. */
 export interface HandoverFeatures {
   readonly admin:
@@ -52,6 +55,7 @@ export interface HandoverFeatures {
   }
   readonly schedule: { readonly handoverState: object | undefined }
   readonly clientLimits?: ClientLimitsHandover
+  readonly apps?: AppSupport
 }
 
 /**
@@ -59,6 +63,8 @@ export interface HandoverFeatures {
  * parents share.
  */
 export class Upgrade {
+  /** Whether the next upgrade may drop ports. */
+  isNextForced = false
   readonly #server: Server
   readonly #features: HandoverFeatures
   readonly #notifier: ServiceNotifier | undefined
@@ -109,6 +115,8 @@ export class Upgrade {
     update?: UpgradeEnvironment,
   ): Promise<void> {
     const server = this.#server
+    const isForced = this.isNextForced
+    this.isNextForced = false
     // The server may have stopped while the upgrade waited for a reload.
     if (outcomeOf('upgrade', server.state) === 'refuse')
       throw new UsageError('the server is stopping')
@@ -119,7 +127,7 @@ export class Upgrade {
     }
     server.parent?.dispatch({ type: 'upgrading', on: true })
     try {
-      await this.#handOverToNewParent(files, pidFile, update)
+      await this.#handOverToNewParent(files, pidFile, update, isForced)
     } catch (error) {
       pidFile?.restoreAfterFailedUpgrade()
       const suffix = isStopping(server.state) ? '' : '; this parent keeps serving'
@@ -127,13 +135,16 @@ export class Upgrade {
         { event: 'upgrade.failed' },
         `upgrade failed: ${firstLineOfError(error)}${suffix}`,
       )
-      if (this.#hasDrainedKids && !isStopping(server.state))
+      // Leave the restart to an upgrade that follows: queued behind it, it would displace it.
+      const { isUpgradeNext } = server.reloads.changeQueue
+      if (this.#hasDrainedKids && !isStopping(server.state) && !isUpgradeNext) {
+        this.#hasDrainedKids = false
         void server.reloads.restartKids().catch(() => {})
+      }
       throw error
     } finally {
       server.parent?.dispatch({ type: 'upgrading', on: false })
       this.#newParent = undefined
-      this.#hasDrainedKids = false
     }
   }
 
@@ -141,6 +152,7 @@ export class Upgrade {
     files: readonly string[],
     pidFile: PidFile | undefined,
     update: UpgradeEnvironment | undefined,
+    isForced: boolean,
   ): Promise<void> {
     const server = this.#server
     // The new parent would search for a configuration file again, and might start without one.
@@ -173,24 +185,24 @@ export class Upgrade {
     // If our workers exit first, waiting for as many new ones would only hold up the clients.
     const workers = isInPlace ? 0 : this.#countWorkers()
     const firstKid = nextKid + reservedKidNumbers
-    const { admin, messages, schedule, clientLimits } = this.#features
+    const { admin, messages, schedule, clientLimits, apps } = this.#features
+    const ports = apps?.ports.beforeChange(isForced) ?? []
     const listeners = [...server.openListeners, ...(admin?.handoverListeners ?? [])]
     const newParent = new NewParent(command, listeners, env, firstKid, workers, {
       fileTrust: server.fileTrust.trustRecord,
       schedule: schedule.handoverState,
       clientLimits: hasClientLimits(server.options) ? clientLimits : undefined,
+      oldKids: { ports, areServing: !isInPlace && isRunning(server.state) },
     })
     this.#newParent = newParent
     const { readyTimeout } = server.parent?.state.settings ?? server.options
     const drainKids = () => this.#drainKidsIfInPlace(isInPlace)
     void messages.sendToNewParent(newParent.socket, drainKids)
-    const slowStartTimer = setTimeout(
-      () => this.#warnAboutSlowStart(),
-      slowStartMs * readTimeScale(),
-    ).unref()
-    await newParent
-      .waitUntilUp(readyTimeout + startMarginMs + (isInPlace ? leaveTimeout : 0))
-      .finally(() => clearTimeout(slowStartTimer))
+    await this.#waitUntilUp(
+      newParent,
+      readyTimeout + startMarginMs + (isInPlace ? leaveTimeout : 0),
+      ports,
+    )
     if (isStopping(server.state)) {
       await this.stopNewParent(true)
       throw new Error('this server was stopped in the meantime')
@@ -207,11 +219,42 @@ export class Upgrade {
     server.handOverListeners().then(disconnect, disconnect)
   }
 
+  /** As in a reload, a later change ends a slow start that no timeout would end. */
+  async #waitUntilUp(
+    newParent: NewParent,
+    timeoutMs: number,
+    ports: readonly Port[],
+  ): Promise<void> {
+    const { changeQueue } = this.#server.reloads
+    const displaceableAt = Number.isFinite(timeoutMs) ? Infinity : performance.now() + slowStartMs
+    let isDisplaced = false
+    const queuePoll = setInterval(() => {
+      isDisplaced ||= changeQueue.hasQueuedChange && performance.now() > displaceableAt
+      if (isDisplaced) void this.stopNewParent(true)
+    }, queuePollIntervalMs).unref()
+    const warn = () => this.#warnAboutSlowStart(ports)
+    const warningTimer = setTimeout(warn, slowStartMs * readTimeScale()).unref()
+    try {
+      await newParent.waitUntilUp(timeoutMs)
+    } catch (error) {
+      if (!isDisplaced) throw error
+    } finally {
+      clearInterval(queuePoll)
+      clearTimeout(warningTimer)
+    }
+    if (!isDisplaced) return
+    // It may have come up just before the signal reached it.
+    await this.stopNewParent(true)
+    throw new Error('the new parent was still starting when another change displaced it')
+  }
+
   /** The new parent logs the details, but the command that waits is connected to this one. */
-  #warnAboutSlowStart(): void {
+  #warnAboutSlowStart(ports: readonly Port[]): void {
     const { options, log, reporter } = this.#server
     const awaitsListen = options.serves.kind === 'app' && hasClients(options)
-    const hint = awaitsListen ? ', because it waits for the app to listen' : ''
+    const portsHint =
+      ports.length > 0 ? ` on ${formatPorts(ports)}; to drop a port on purpose, use --force` : ''
+    const hint = awaitsListen ? `, because it waits for the app to listen${portsHint}` : ''
     const message = `upgrade: the new parent is not up yet${hint}`
     log.warn({ event: 'upgrade.start_slow' }, message)
     reporter.emit('slowStart', { kid: undefined, message })

@@ -14,7 +14,7 @@ import { AppListeners, portWaitMsDuringReload } from './parent/app-listeners.js'
 import { trackAppProgress } from './parent/app-progress.js'
 import { ClusterRelay } from './parent/cluster.js'
 import { rememberLongRunningApps } from './parent/long-running.js'
-import { trackMissingPorts } from './parent/missing-ports.js'
+import { RequiredPorts } from './parent/required-ports.js'
 import { warnAboutSlowStarts } from './parent/slow-starts.js'
 import { UnitRegistry } from './unit/parent/units.js'
 
@@ -32,29 +32,29 @@ export function createAppFeature(
   isTrial: boolean,
 ): AppFeature {
   const relay = new ClusterRelay(server, messages)
-  const units = new UnitRegistry(server, isTrial)
+  const ports = new RequiredPorts(server)
+  const units = new UnitRegistry(server, isTrial, (primary) => ports.forUnit(primary))
   const listeners = openAppListeners(server, isTrial)
   const progress = trackAppProgress(server)
-  const missingPorts = trackMissingPorts(server)
   return {
     hooks: [
       relay,
       units,
-      warnAboutSlowStarts(server),
+      warnAboutSlowStarts(server, (kid) => ports.describeWaitOf(kid)),
       rememberLongRunningApps(),
       progress,
-      missingPorts,
+      ports,
       listeners,
     ],
     stats: progress,
     launcherFor: (kid) => units.launcherFor(kid),
     onKidSpawned: (kid, pid) => relay.onKidSpawned(kid, pid),
-    beforeReload() {},
+    ports,
     get listenError() {
       return listeners.listenError
     },
     get reloadWarnings() {
-      return [...listeners.reloadWarnings, ...missingPorts.warnings()]
+      return [...listeners.reloadWarnings, ...ports.warnings]
     },
   }
 }

@@ -163,7 +163,12 @@ export function createFakeServer(
   const apps = {
     launcherFor,
     onKidSpawned: () => {},
-    beforeReload: () => {},
+    ports: {
+      beforeChange: () => [],
+      describeWaitOf: () => undefined,
+      waitForPorts: () => undefined,
+      waitBeforeTakeover: async () => {},
+    },
     listenError: undefined,
   }
   server.setFeatures({ hooks: [recorder, hook], apps, ...features })

@@ -15,6 +15,7 @@ import type { ConnectionSocket } from '../../sockets/connection-socket.js'
 import { createDebugLogger, type HandlerConfig } from '../../sockets/socket-connection.js'
 import { AppConnection } from './app-connection.js'
 import { publishSocketDiagnostics } from './diagnostics-channels.js'
+import type { ListenerAddress } from './listener-claims.js'
 import type { ListeningServer, ServerInterceptor } from './servers.js'
 
 /** How long to wait for a new `listen()` after the app closes a server. */
@@ -45,6 +46,11 @@ export class ConnectionRouter {
   /** Whether the app listens on any shared listener. */
   get hasServers(): boolean {
     return this.#serverByListener.size > 0
+  }
+
+  /** The listeners that have a server. */
+  get claimedListeners(): ListenerAddress[] {
+    return [...this.#serverByListener.values()].flatMap(({ listeners }) => listeners)
   }
 
   /** Attaches the kid's features, also to the servers that listen already. */

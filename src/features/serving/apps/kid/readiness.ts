@@ -3,7 +3,8 @@
 import { EventEmitter, once } from 'node:events'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import { writeLogLine } from '../../../../kid/runtime/handler/log.js'
-import { reportToParent } from './clientless-app.js'
+import type { Port } from '../../../../protocol/kid-settings.js'
+import type { ConnectionRouter } from './connection-router.js'
 import type { ListenerClaims } from './listener-claims.js'
 
 /** How long a loaded app may take to listen before the log says how to serve its export. */
@@ -13,7 +14,7 @@ const exportAdviceDelayMs = 3_000
 export class AppReadiness {
   readonly #kid: KidProcess
   readonly #listenerClaims: ListenerClaims
-  readonly #isListening: () => boolean
+  readonly #router: ConnectionRouter
   /** `complete`: the app listens on all expected addresses, or the wait for them has timed out. */
   readonly #startupEvents = new EventEmitter<Record<'complete' | 'ready', []>>()
   /** Settles when the app has called `process.send('ready')`, or does not need to. */
@@ -24,11 +25,20 @@ export class AppReadiness {
   /** Whether `waitForAddresses()` has settled. */
   #hasFinished = false
   #hasForked = false
+  #areOldKidsGone = false
 
-  constructor(kid: KidProcess, listenerClaims: ListenerClaims, isListening: () => boolean) {
+  constructor(kid: KidProcess, listenerClaims: ListenerClaims, router: ConnectionRouter) {
     this.#kid = kid
     this.#listenerClaims = listenerClaims
-    this.#isListening = isListening
+    this.#router = router
+    kid.onProceed = () => this.#onOldKidsGone()
+  }
+
+  /** The ports of the old kids without which this kid is not up. */
+  get missingPorts(): Port[] {
+    const { requiredPorts = [] } = this.#areOldKidsGone ? {} : this.#kid.startupInfo.settings
+    const open = this.#router.claimedListeners.map(({ path, port }) => path ?? port)
+    return requiredPorts.filter((port) => !open.includes(port))
   }
 
   markReady(): void {
@@ -46,9 +56,8 @@ export class AppReadiness {
   /** Called after each `listen()` of an app that is not part of a unit. */
   onListening(isUp: boolean): void {
     this.#listenCount++
-    if (this.#hasTimedOut) this.#reportMissingAddresses()
     // The timer keeps running, because this server may be a probe.
-    if (this.#listenerClaims.hasClaimedAll) this.#startupEvents.emit('complete')
+    if (this.#hasAllAddresses) this.#startupEvents.emit('complete')
     else if (!isUp && !this.#hasFinished) this.#waitForMoreListenCalls()
   }
 
@@ -58,8 +67,8 @@ export class AppReadiness {
    * does not count.
    */
   async waitForAddresses(): Promise<void> {
-    if (!this.#listenerClaims.hasClaimedAll) {
-      if (this.#isListening()) this.#waitForMoreListenCalls()
+    if (!this.#hasAllAddresses) {
+      if (this.#router.hasServers) this.#waitForMoreListenCalls()
       await once(this.#startupEvents, 'complete')
     }
     while (true) {
@@ -69,8 +78,8 @@ export class AppReadiness {
       if (this.#hasForked) return
       // The next probe has begun meanwhile.
       if (listenCount !== this.#listenCount) continue
-      if (this.#isListening()) {
-        if (this.#listenerClaims.hasClaimedAll || this.#hasTimedOut) break
+      if (this.#router.hasServers) {
+        if (this.#hasAllAddresses || this.#hasTimedOut) break
         if (this.#listenTimer === undefined) this.#waitForMoreListenCalls()
       }
       await once(this.#startupEvents, 'complete')
@@ -83,7 +92,7 @@ export class AppReadiness {
   logUnlessListening(advice: string): void {
     if (this.#hasFinished || this.#hasForked) return
     const log = () => {
-      if (this.#isListening()) return
+      if (this.#router.hasServers) return
       const message = `waiting for the app to listen; ${advice}`
       writeLogLine('info', 'preforkd.app.awaiting_listen', message)
     }
@@ -98,11 +107,14 @@ export class AppReadiness {
    */
   #waitForMoreListenCalls(): void {
     const claims = this.#listenerClaims
-    const portWaitMs = claims.missingAddresses.length > 0 ? this.#portWaitMs : 0
+    const isOldKidsPortMissing = claims.missingAddresses.length > 0 && !this.#areOldKidsGone
+    const portWaitMs = isOldKidsPortMissing ? this.#portWaitMs : 0
     const stopWaiting = () => {
       this.#listenTimer = undefined
       // The app may have closed the port again after probing it.
-      if (!this.#isListening()) return
+      if (!this.#router.hasServers) return
+      // No clock ends this wait, just as for an app that has not listened at all.
+      if (this.missingPorts.length > 0) return
       this.#hasTimedOut = true
       if (portWaitMs > 0) {
         const waitText = `${Math.round(portWaitMs / 1_000)} s`
@@ -111,7 +123,6 @@ export class AppReadiness {
           { event: 'preforkd.listener.dropped' },
           `the new release does not listen on ${missingList} after ${waitText}: the reload continues without it`,
         )
-        this.#reportMissingAddresses()
         claims.stopWaitingForMissing()
       }
       this.#startupEvents.emit('complete')
@@ -120,9 +131,15 @@ export class AppReadiness {
     this.#listenTimer = setTimeout(stopWaiting, Math.max(claims.nextListenTimeoutMs, portWaitMs))
   }
 
-  #reportMissingAddresses(): void {
-    const { progressFd } = this.#kid.startupInfo.settings
-    reportToParent(progressFd, this.#listenerClaims.missingAddresses.join(', '))
+  /** From now on, any wait for a port would hold up the clients of the others. */
+  #onOldKidsGone(): void {
+    if (this.#areOldKidsGone || this.#hasFinished || this.#hasForked) return
+    this.#areOldKidsGone = true
+    if (this.#router.hasServers) this.#waitForMoreListenCalls()
+  }
+
+  get #hasAllAddresses(): boolean {
+    return this.#listenerClaims.hasClaimedAll && this.missingPorts.length === 0
   }
 
   /**

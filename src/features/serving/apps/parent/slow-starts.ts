@@ -8,7 +8,7 @@ import type { KidNumber } from '../../../../core/id-types.js'
 import type { KidView } from '../../../../core/state-view.js'
 import { hasClients } from '../../../../options/listen-address.js'
 import type { Options } from '../../../../options/registry.js'
-import type { ParentFeature } from '../../../../parent/loop/features.js'
+import type { ParentFeature, PortGuard } from '../../../../parent/loop/features.js'
 import type { ServerView } from '../../../../parent/server/server-view.js'
 import {
   describePendingStartupStep,
@@ -26,7 +26,10 @@ import {
 export const listenAdviceDelayMs = 60_000
 
 /** Does nothing unless the server runs an app. */
-export function warnAboutSlowStarts(server: ServerView): ParentFeature {
+export function warnAboutSlowStarts(
+  server: ServerView,
+  describePortWait: PortGuard['describeWaitOf'],
+): ParentFeature {
   const warnedKids = new Set<KidNumber>()
   const advisedKids = new Set<KidNumber>()
   return {
@@ -43,7 +46,8 @@ export function warnAboutSlowStarts(server: ServerView): ParentFeature {
         if (isReady || workerOf !== undefined || advisedKids.has(number)) continue
         const options = parent.optionsOfGeneration(generation)
         if (options.serves.kind !== 'app' || options.inspectBrk !== undefined) continue
-        if (!warnedKids.has(number)) warnAboutSlowKid(server, kid, options)
+        if (!warnedKids.has(number))
+          warnAboutSlowKid(server, kid, options, describePortWait(number))
         warnedKids.add(number)
         if (waitedMs < listenAdviceDelayMs) continue
         advisedKids.add(number)
@@ -61,6 +65,7 @@ function warnAboutSlowKid(
   server: ServerView,
   { number: kid, unit, servedListeners }: KidView,
   options: Options,
+  portWait: string | undefined,
 ): void {
   const { parent, log, reporter } = server
   const pid = parent?.pidOf(kid)
@@ -84,7 +89,10 @@ function warnAboutSlowKid(
     (hasListened || servedListeners === undefined)
       ? '; with waitReady, an app cannot request its own pages before it is ready'
       : ''
-  const message = `kid ${kid} is not up yet, because ${reason}: waiting for the app to start${readyHint}${hint}`
+  const explanation = portWait
+    ? `its app ${portWait}`
+    : `${reason}: waiting for the app to start${readyHint}${hint}`
+  const message = `kid ${kid} is not up yet, because ${explanation}`
   log.warn({ event: 'kid.start_slow', kid }, message)
   reporter.emit('slowStart', { kid, message })
 }

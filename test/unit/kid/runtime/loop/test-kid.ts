@@ -156,6 +156,7 @@ export class TestKid {
       finish: record('finish'),
       expire: record('expire'),
       awaited: record('awaited'),
+      proceed: record('proceed'),
       room: () => this.connections.queueDelay.onFreeSlotNotice(),
       closing: () => this.connections.parking.stopParking(),
       rebalance: () => this.connections.parking.rebalance(),

@@ -18,6 +18,7 @@ import type { ServerView } from '../../../../../parent/server/server-view.js'
 import { restoreFromBackupLink } from '../../../../../system/sockets/socket-file.js'
 import { emulatesClusterPrimary } from '../../parent/primary.js'
 import { openRequestPipes } from '../../parent/request-pipes.js'
+import type { RequiredPorts } from '../../parent/required-ports.js'
 import { maxRequestBytes, parseUnitRequest, type UnitReply, type UnitRequest } from '../protocol.js'
 import { WorkerLauncher } from './worker-launcher.js'
 import { killProcessGroup, type WorkerProcess } from './worker-process.js'
@@ -38,11 +39,13 @@ export class UnitRegistry implements ParentFeature {
   /** Set while the core handles a `fork` event. */
   #launcher: WorkerLauncher | undefined
   readonly #isTrialRun: boolean
+  readonly #requiredPortsOf: RequiredPorts['forUnit']
   #isUpgrade = false
   #oldParentWorkerCount = 0
   #lastLoggedGeneration = 0
 
-  constructor(server: ServerView, isTrialRun: boolean) {
+  constructor(server: ServerView, isTrialRun: boolean, requiredPortsOf: RequiredPorts['forUnit']) {
+    this.#requiredPortsOf = requiredPortsOf
     this.#server = server
     this.#isTrialRun = isTrialRun
   }
@@ -149,6 +152,7 @@ export class UnitRegistry implements ParentFeature {
         awaitsReadyMessage: options.waitReady === 'on',
         isTrialRun: (this.#isTrialRun || this.#isUpgrade) && !state.pool.hasEverBeenUp,
         oldParentWorkerCount: state.pool.hasEverBeenUp ? 0 : this.#oldParentWorkerCount,
+        requiredPorts: this.#requiredPortsOf(kid.number),
       },
     })
     this.#launcher = undefined

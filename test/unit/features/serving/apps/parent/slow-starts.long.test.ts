@@ -27,7 +27,7 @@ const fork = (server: SimulatedServer) =>
 
 /** Runs two ticks at `ageMs` after the spawn of the first kid, and returns the warnings. */
 function warningsAfter(t: Test, server: SimulatedServer, ageMs = listenAdviceDelayMs): string[] {
-  const feature = warnAboutSlowStarts(server.view)
+  const feature = warnAboutSlowStarts(server.view, () => undefined)
   const clock = t.capture(performance, 'now', () => server.now + ageMs)
   for (const _ of [1, 2]) feature.onTick?.()
   clock.restore()

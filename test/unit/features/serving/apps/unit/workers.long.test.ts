@@ -250,7 +250,7 @@ test(
 /** A registry whose primary is kid 1. Its workers get the numbers from 2. */
 function startUnit(t: Test, options: object = {}, isTrial = false) {
   const server = new SimulatedServer(options, { isBacklogLengthKnown: [true] })
-  const registry = new UnitRegistry(server.view, isTrial)
+  const registry = new UnitRegistry(server.view, isTrial, () => [])
   const { reports, events } = recordLaunch()
   const workers: WorkerProcess[] = []
   server.onEffect = (effect) => {
@@ -325,6 +325,7 @@ test('UnitRegistry: only the first cluster unit of --check or an upgrade is a tr
     awaitsReadyMessage: false,
     isTrialRun: false,
     oldParentWorkerCount: 0,
+    requiredPorts: [],
   }
   for (const [mode, isUp, rules] of [
     ['start', false, usual],
