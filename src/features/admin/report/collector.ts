@@ -157,7 +157,7 @@ function countWaitingConnections(parent: ParentView): number {
 
 const maxReloads = 20
 
-interface ReloadRecord {
+export interface ReloadRecord {
   readonly at: number
   readonly ok: boolean
   /** The generation that served afterwards. */
