@@ -158,6 +158,7 @@ export const logEvents = [
   'messages.unhandled',
 
   'store.values_lost',
+  'store.requests_unanswered',
 
   'schedule.next_run',
   'schedule.exhausted',

@@ -8,7 +8,7 @@ import type { SharedStore } from '../../../protocol/messaging.js'
 import { Channel } from './ipc/channel.js'
 import { reportDroppedMessages } from './kid/dropped-messages.js'
 import { createStoreClient } from './kid/store.js'
-import { storeQuestionType } from './protocol.js'
+import { appChannelLimits, storeQuestionType } from './protocol.js'
 
 class KidMessages implements KidMessaging {
   /** Undefined without the `messages` option, or before it is opened. */
@@ -25,7 +25,8 @@ export function attach({ startupInfo, handleDependencies }: KidProcess): KidFeat
   handleDependencies.messaging = messages
   const openChannel = () => {
     if (messagesInFd === undefined || messagesOutFd === undefined) return
-    messages.channel = new Channel({ in: messagesInFd, out: messagesOutFd }).unref()
+    const limits = serves.kind === 'app' ? appChannelLimits : {}
+    messages.channel = new Channel({ in: messagesInFd, out: messagesOutFd }, limits).unref()
     handleDependencies.exitHooks.add(reportDroppedMessages(messages.channel))
   }
   // An app starts running now. A handler's channel opens later, because messages that arrive

@@ -19,24 +19,31 @@ import type { Metric } from '../../../parent/reporting/metric-rows.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import type { Answers, ChannelTraffic, Data, KidAnswerer } from '../../../protocol/messaging.js'
 import type { Channel } from './ipc/channel.js'
+import type { ChannelEnds } from './ipc/channel-ends.js'
 import { ChannelError } from './ipc/errors.js'
 import { encodeFrame, type Frame } from './ipc/frames.js'
 import { openMessagePipes } from './parent/message-pipes.js'
+import { ParentLinks } from './parent/parent-links.js'
 import { Store } from './parent/store.js'
 import { inheritStore, sendStoreToNewParent } from './parent/store-handover.js'
 import { trafficMetrics } from './parent/traffic-metrics.js'
-import { lostMessagesType, storeQuestionType } from './protocol.js'
+import { appChannelLimits, lostMessagesType } from './protocol.js'
 
 export class ServerMessages implements ParentFeature, ServerMessaging, StatusSource {
   /** The store behind `kid.store`. */
   readonly store = new Store()
+  readonly otherParents = new ParentLinks(this.store, {
+    onBroadcast: (frame) => this.#deliverBroadcast(undefined, frame),
+    onDropped: () => this.#droppedToKids.add(1),
+    onUnanswered: () => this.#unansweredRequests.add(1),
+  })
   /** Called for each kid that gets a channel. */
   readonly onChannelOpened: ((kid: number, channel: Channel) => void)[] = []
   /**
    * Lets another feature forward a relay frame to selected kids. Returns false to broadcast it to
-   * all.
+   * all. `kid` is undefined if the frame comes from another parent.
    */
-  relayFrame: (kid: number, frame: Frame) => boolean = () => false
+  relayFrame: (kid: number | undefined, frame: Frame) => boolean = () => false
   readonly #server: ServerView
   readonly #channels = new Map<number, Channel>()
   /** The total traffic of all closed channels. */
@@ -45,7 +52,7 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
   readonly #droppedToKids = new ThrottledCounter((lost) => {
     this.#server.log.warn(
       { event: 'messages.to_kids_dropped', lost },
-      `${lost} messages to kids were lost: the kids are not reading them`,
+      `${lost} messages to kids were lost: they are not being read, or are too long`,
     )
   })
   readonly #droppedFromKids = new ThrottledCounter((lost) => {
@@ -56,10 +63,15 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
       `${lost} messages from kids were lost: ${reason}`,
     )
   })
+  readonly #unansweredRequests = new ThrottledCounter((count) => {
+    this.#server.log.warn(
+      { event: 'store.requests_unanswered' },
+      `requests to kid.store that the new parent did not answer, so the old values were used: ${count}`,
+    )
+  })
 
   constructor(server: ServerView) {
     this.#server = server
-    this.#answerers.set(storeQuestionType, ({ data }) => this.store.executeRequest(data))
     this.#answerers.set(lostMessagesType, ({ kid, data }) => this.#recordDroppedMessages(kid, data))
   }
 
@@ -69,7 +81,10 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
    */
   async open(handover: Handover | undefined): Promise<void> {
     const socketFd = handover?.takeSocket()
-    const lostCount = socketFd === undefined ? 0 : await inheritStore(this.store, socketFd)
+    if (socketFd === undefined) return
+    const onLink = (ends: ChannelEnds) => this.otherParents.open('old', ends)
+    const needsLink = this.#server.options.messages === 'on'
+    const lostCount = await inheritStore(this.store, socketFd, needsLink ? onLink : undefined)
     if (lostCount > 0)
       this.#server.log.warn(
         { event: 'store.values_lost' },
@@ -79,7 +94,13 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
 
   /** Sends the store once the new parent requests it and `ready` has settled. Never rejects. */
   sendToNewParent(socket: Duplex, ready: () => Promise<void>): Promise<void> {
-    return sendStoreToNewParent(this.store, socket, ready)
+    return sendStoreToNewParent(this.store, socket, ready, (ends) =>
+      this.otherParents.open('new', ends),
+    )
+  }
+
+  close(): Promise<void> {
+    return this.otherParents.close()
   }
 
   createKidResource(
@@ -99,6 +120,7 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
           reason: 'bad message',
           detail,
         }),
+      options.serves.kind === 'app' ? appChannelLimits : {},
     )
   }
 
@@ -107,6 +129,7 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
     // Flush now, because the log is about to be closed.
     this.#droppedToKids.flush()
     this.#droppedFromKids.flush()
+    this.#unansweredRequests.flush()
   }
 
   /** The open channels by kid number. */
@@ -122,10 +145,9 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
     })
     channel.onDropped(() => this.#droppedToKids.add(1))
     for (const listener of this.onChannelOpened) listener(kid, channel)
-    channel.relay = (frame) => {
-      // Relaying through the parent gives all kids the same order of broadcasts.
-      if (!this.relayFrame(kid, frame)) this.#writeToAllKids([frame.forwardableBytes as Buffer])
-    }
+    // Relaying through the parent gives all its kids the same order of broadcasts.
+    channel.relay = (frame) => this.#deliverBroadcast(kid, frame)
+    this.otherParents.serveStore(channel)
     for (const [type, answerer] of this.#answerers) registerAnswerer(channel, kid, type, answerer)
     const onClosed = () => {
       this.#channels.delete(kid)
@@ -147,7 +169,8 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
   /** See `Preforker.broadcast`. */
   broadcast(type: string, data: Data): boolean {
     this.#requireEnabled()
-    return this.#writeToAllKids(encodeFrame('message', type, 0, data))
+    const frame = encodeFrame('message', type, 0, data)
+    return [...this.#channels.values()].map((channel) => channel.sendFrame(frame)).every(Boolean)
   }
 
   /** See `Preforker.ask`. */
@@ -215,9 +238,17 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
     this.#droppedFromKids.add(Number(lost))
   }
 
-  #writeToAllKids(frame: readonly Buffer[]): boolean {
-    const channels = [...this.#channels.values()]
-    return channels.map((channel) => channel.sendFrame(frame)).every(Boolean)
+  #deliverBroadcast(sender: number | undefined, frame: Frame): void {
+    if (this.relayFrame(sender, frame)) return
+    if (sender !== undefined) this.otherParents.forward(frame)
+    for (const channel of this.#channels.values()) {
+      try {
+        channel.sendFrame([frame.forwardableBytes as Buffer])
+      } catch {
+        // TOO_LONG: after a change from an app to a handler or back, the kids' limits differ.
+        this.#droppedToKids.add(1)
+      }
+    }
   }
 
   #requireEnabled(): void {

@@ -28,11 +28,18 @@ import {
 import { emulatesClusterPrimary } from './primary.js'
 import { TicketKeys } from './tls-ticket-keys.js'
 
+/**
+ * The type of a message between the parents of an upgrade. It reaches the listeners on `process`,
+ * but not those on `cluster`, because the sender's own primary has handled it.
+ */
+const foreignMessageType = `${toKidTypePrefix}0`
+
 /** How many characters of a message are logged. */
 const maxLoggedLength = 60
 
 export class ClusterRelay implements ParentFeature {
   readonly #server: ServerView
+  readonly #otherParents: ServerMessages['otherParents']
   readonly #channels: ReadonlyMap<number, Channel>
   /** The kids that have subscribed to broadcasts, and those that have subscribed as the primary. */
   readonly #subscribedKids = new Set<number>()
@@ -43,11 +50,15 @@ export class ClusterRelay implements ParentFeature {
 
   constructor(server: ServerView, messages: ServerMessages) {
     this.#server = server
+    this.#otherParents = messages.otherParents
     this.#channels = messages.channels
     messages.onChannelOpened.push((kid, channel) => {
       if (this.#runsApp(kid)) this.#registerHandlers(kid, channel)
     })
-    messages.relayFrame = (kid, frame) => this.#runsApp(kid) && this.#relayMessage(kid, frame)
+    messages.relayFrame = (kid, frame) =>
+      kid === undefined
+        ? this.#relayForeignMessage(frame)
+        : this.#runsApp(kid) && this.#relayMessage(kid, frame)
   }
 
   /** Checked per generation, because a reload may switch between an app and a handler. */
@@ -93,7 +104,8 @@ export class ClusterRelay implements ParentFeature {
   }
 
   /** Relays a cluster message to its subscribers, if any. Returns false for any other frame. */
-  #relayMessage(kid: number, { type, forwardableBytes, data }: Frame): boolean {
+  #relayMessage(kid: number, relay: Frame): boolean {
+    const { type, forwardableBytes, data } = relay
     const isDirect = type.startsWith(toKidTypePrefix)
     if (!isDirect && type !== `${fromKidTypePrefix}${kid}`) return false
     // A primary that has forked assumes that `process.send` reaches a supervisor. Drop the message.
@@ -103,8 +115,17 @@ export class ClusterRelay implements ParentFeature {
       ? this.#directRecipients(kid, Number(type.slice(toKidTypePrefix.length)))
       : this.#broadcastRecipients(kid, data)
     for (const target of targets) this.#channels.get(target)?.sendFrame(frame)
-    if (!isDirect && targets.length === 0 && data !== 'ready')
-      this.#warnAboutUndeliveredMessage(kid, data)
+    if (isDirect || data === 'ready') return true
+    const isForwarded = this.#otherParents.forward(relay, foreignMessageType)
+    if (targets.length === 0 && !isForwarded) this.#warnAboutUndeliveredMessage(kid, data)
+    return true
+  }
+
+  /** Like `#relayMessage`, for a frame from the other parent of an upgrade. */
+  #relayForeignMessage({ type, forwardableBytes }: Frame): boolean {
+    if (type !== foreignMessageType) return false
+    for (const kid of this.#subscribedKids)
+      this.#channels.get(kid)?.sendFrame([forwardableBytes as Buffer])
     return true
   }
 

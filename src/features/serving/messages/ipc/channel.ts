@@ -173,6 +173,12 @@ export class Channel {
     this.#incomingQuestions.answerers.set(type, answerer)
   }
 
+  /** Like `answer`, for an answerer that bounds its pending answers itself. @internal */
+  answerWithoutLimit(type: string, answerer: Answerer): void {
+    this.#incomingQuestions.unlimitedTypes.add(type)
+    this.answer(type, answerer)
+  }
+
   /** Sends an encoded frame, like `send`. The same frame may be sent to many channels. @internal */
   sendFrame(frame: readonly Buffer[]): boolean {
     return this.#outbox.write(frame)

@@ -76,6 +76,16 @@ export function encodeFrame(kind: FrameKind, type: string, id: number, data: Dat
   return [head, Buffer.from(bytes)]
 }
 
+/** Turns a received relay into one for the next hop, without serializing its data again. */
+export function encodeRelay(relay: Frame, type: string): Buffer[] {
+  const bytes = relay.forwardableBytes as Buffer
+  const data = bytes.subarray(headerLength + relay.type.length)
+  const [head] = encodeFrame('relay', type, 0, undefined) as [Buffer]
+  head.writeUInt32BE(type.length + data.length, 0)
+  head[9] = bytes[9] as number
+  return [head, data]
+}
+
 /** Decodes frames from the chunks of a stream. Buffers at most one incomplete frame. */
 export class FrameReader {
   readonly #maxMessageBytes: number

@@ -24,6 +24,16 @@ export function stringifyData(data: Data): string {
 }
 
 /**
+ * Serializes a value of the store.
+ * @throws like `stringifyData`, and for bytes, which would come back as an object
+ */
+export function stringifyValue(value: Data): string {
+  if (value === undefined || value instanceof Uint8Array)
+    throw new TypeError('a value must be serializable as JSON')
+  return stringifyData(value)
+}
+
+/**
  * An answerer has done its work, and may return a Set, a function or a timer by accident. Returns
  * undefined if there is nothing to send.
  * @throws TypeError for a BigInt, which is data that the asker expects

@@ -86,6 +86,8 @@ const maxReasonLength = 1_000
 export class IncomingQuestions {
   /** The answerer for each question type. */
   readonly answerers = new Map<string, Answerer>()
+  /** The types to which `maxPendingAnswers` does not apply. */
+  readonly unlimitedTypes = new Set<string>()
   readonly #sendFrame: (frame: Buffer[]) => void
   #pendingAnswerCount = 0
 
@@ -95,11 +97,12 @@ export class IncomingQuestions {
 
   /** Sends the answer to a question, or a refusal. Never rejects. */
   async answerQuestion({ type, id, data }: Frame): Promise<void> {
-    this.#pendingAnswerCount++
+    const isLimited = !this.unlimitedTypes.has(type)
+    if (isLimited) this.#pendingAnswerCount++
     try {
       const answerer = this.answerers.get(type)
       if (answerer === undefined) throw new Error(`no handler is registered for "${type}"`)
-      if (this.#pendingAnswerCount > maxPendingAnswers)
+      if (isLimited && this.#pendingAnswerCount > maxPendingAnswers)
         throw new Error('too many concurrent requests')
       const answer = answerer(data, type)
       // Most answerers are synchronous, so avoid an await and reply immediately.
@@ -109,7 +112,7 @@ export class IncomingQuestions {
       const reason = describeFailure(error)
       this.#sendFrame(encodeFrame('refusal', '', id, reason.slice(0, maxReasonLength)))
     } finally {
-      this.#pendingAnswerCount--
+      if (isLimited) this.#pendingAnswerCount--
     }
   }
 }

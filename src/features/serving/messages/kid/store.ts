@@ -1,13 +1,13 @@
 /** `kid.store`: the kid's client for the shared store. Each call is a question to the parent. */
 
 import type { Data, SharedStore } from '../../../../protocol/messaging.js'
-import { stringifyData } from '../ipc/json.js'
+import { stringifyValue } from '../ipc/json.js'
 import type { StoreQuestion } from '../protocol.js'
 
 export function createStoreClient(ask: (question: StoreQuestion) => Promise<Data>): SharedStore {
   const askToWrite = async (question: StoreQuestion) => {
-    // Inside a question, a value such as a Map would silently become `{}`.
-    if (typeof question.value === 'object') stringifyData(question.value)
+    // Inside a question, a Map would silently become `{}`, and a Buffer an object.
+    if (typeof question.value === 'object') stringifyValue(question.value)
     return ask(question)
   }
   return {

@@ -6,7 +6,7 @@ import type { KidResource } from '../../../../parent/kids/spawn/kid-resource.js'
 import { type OpenPipe, openPipePair } from '../../../../parent/kids/spawn/pipes.js'
 import { environmentNames as names } from '../../../../protocol/limits.js'
 import { close, setNonBlocking } from '../../../../system/descriptors.js'
-import { Channel } from '../ipc/channel.js'
+import { Channel, type ChannelOptions } from '../ipc/channel.js'
 import type { ChannelError } from '../ipc/errors.js'
 
 /**
@@ -22,6 +22,7 @@ export function openMessagePipes(
   openPipe: OpenPipe,
   onConnect: (channel: Channel) => void,
   onMalformed: (detail: string) => void,
+  limits?: ChannelOptions,
 ): KidResource {
   const { toKid, toParent } = openPipePair(openPipe)
   const kidFds = [toKid.readFd, toParent.writeFd]
@@ -39,7 +40,7 @@ export function openMessagePipes(
     }),
     start() {
       for (const fd of kidFds) close(fd)
-      channel = new Channel(parentFds)
+      channel = new Channel(parentFds, limits)
       channel.closed.catch(({ code, message }: ChannelError) => {
         // A dying kid may leave half a message.
         if (code === 'MALFORMED' && !hasExited) onMalformed(message)

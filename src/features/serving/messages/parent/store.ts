@@ -3,7 +3,7 @@
 import { performance } from 'node:perf_hooks'
 import { isDeepStrictEqual } from 'node:util'
 import type { Data, Expiry, ServerStore, StoreLimits } from '../../../../protocol/messaging.js'
-import { stringifyData } from '../ipc/json.js'
+import { stringifyValue } from '../ipc/json.js'
 import type { StoreQuestion } from '../protocol.js'
 
 interface StoreEntry {
@@ -111,8 +111,7 @@ export class Store implements ServerStore {
     if (typeof key !== 'string' || key.length > maxKeyLength) {
       throw new TypeError(`a key must be a string of at most ${maxKeyLength} characters`)
     }
-    const json = serialize(value)
-    if (json === undefined) throw new TypeError('a value must be serializable as JSON')
+    const json = stringifyValue(value)
     const size = entrySize(key, json)
     if (!this.#hasCapacityFor(key, size)) this.#removeExpired()
     if (!this.#hasCapacityFor(key, size)) throw new Error('the store is full')
@@ -148,18 +147,10 @@ export class Store implements ServerStore {
   }
 }
 
-/**
- * Returns undefined for a missing value and for bytes.
- * @throws like `stringifyData`
- */
-function serialize(value: Data): string | undefined {
-  return value === undefined || value instanceof Uint8Array ? undefined : stringifyData(value)
-}
-
 /** A value as the store would return it: without prototypes and anything else that JSON omits. */
 function cloneThroughJson(value: Data): Data {
-  const text = serialize(value)
-  return text === undefined ? value : JSON.parse(text)
+  if (value === undefined || value instanceof Uint8Array) return value
+  return JSON.parse(stringifyValue(value))
 }
 
 /** An upper bound in bytes: a character takes at most two in memory. */

@@ -6,9 +6,8 @@ import { ServerMessages } from '../../../../../src/features/serving/messages/in-
 import { Channel } from '../../../../../src/features/serving/messages/ipc/channel.js'
 import { createStoreClient } from '../../../../../src/features/serving/messages/kid/store.js'
 import { openMessagePipes } from '../../../../../src/features/serving/messages/parent/message-pipes.js'
-import { Store } from '../../../../../src/features/serving/messages/parent/store.js'
-import { sendStoreToNewParent } from '../../../../../src/features/serving/messages/parent/store-handover.js'
 import {
+  appChannelLimits,
   lostMessagesType,
   storeQuestionType,
 } from '../../../../../src/features/serving/messages/protocol.js'
@@ -20,6 +19,7 @@ import {
   type Pipe,
 } from '../../../../../src/system/descriptors.js'
 import { FakeClock, pollUntil, runTurns } from '../../../../support/harness/fake-clock.js'
+import { useRealTimeScale } from '../../../../support/harness/time-scale.js'
 import { openSocket } from '../../socket-pair.js'
 
 /**
@@ -36,30 +36,31 @@ function openKidPipes() {
 function setUp(t: Test, messages = 'on') {
   const seen = { warnings: [] as string[], events: [] as unknown[], messages: [] as unknown[] }
   const kids = new Map<number, object>()
-  const options = { messages }
+  const options = { messages, serves: { kind: 'handler' } }
   const feature = new ServerMessages({
     options,
     log: { warn: (...args: string[]) => seen.warnings.push(args.at(-1) as string) },
     reporter: { emit: (_: string, message: unknown) => seen.messages.push(message) },
     parent: { state: { kids }, dispatch: (event: unknown) => seen.events.push(event) },
   } as never)
-  const spawn = (number: number, slots = 1) => {
+  const spawn = (number: number, slots = 1, kind = 'handler') => {
     const { open, kidEnds } = openKidPipes()
     const part = feature.createKidResource(
-      { options, identifiers: { number } } as never,
+      { options: { ...options, serves: { kind } }, identifiers: { number } } as never,
       undefined,
       open,
     )
     part?.start?.()
     kids.set(number, { number, slots })
-    const channel = new Channel(kidEnds)
+    const channel = new Channel(kidEnds, kind === 'app' ? appChannelLimits : {})
+    const store = createStoreClient((question) => channel.ask(storeQuestionType, question))
     const received: unknown[] = []
     channel.onAny((data) => void received.push(data))
     t.teardown(async () => {
       channel.destroy()
       await pollUntil(() => !feature.channels.has(number))
     })
-    return { part: part as KidResource, channel, received, outFd: kidEnds.out }
+    return { part: part as KidResource, channel, store, received, outFd: kidEnds.out }
   }
   return { feature, seen, spawn }
 }
@@ -132,8 +133,7 @@ test('messages in the parent: totals include exited kids, and losses are logged'
 test('kid.store: each operation reaches the store with all its arguments', async (t) => {
   new FakeClock(t, { timersOnly: true })
   const { feature, spawn } = setUp(t)
-  const { channel } = spawn(1)
-  const store = createStoreClient((question) => channel.ask(storeQuestionType, question))
+  const { store } = spawn(1)
   const expiry = { expires: 3_600_000 }
   await store.set('a', [1], expiry)
   t.strictSame([await store.increment('b', 5, expiry), await store.increment('b')], [5, 6])
@@ -154,12 +154,150 @@ test('store handover: waits until the old parent is ready, and logs what is lost
   }
   const ready = () => runTurns().then(() => old.feature.store.set('last', 2))
   await successor.feature.open(undefined)
-  await handOver((socket) => old.feature.sendToNewParent(socket, ready))
+  await handOver(async (socket) => void old.feature.sendToNewParent(socket, ready))
+  await successor.feature.close()
   t.strictSame([successor.feature.store.size.entries, successor.seen.warnings], [2, []])
   await handOver(async (socket) => socket.resume().end('{"do":"unknown"}\n{"do":"trunc'))
   t.strictSame(successor.seen.warnings, ['values of kid.store that could not be taken over: 1'])
-  await handOver((socket) => sendStoreToNewParent(new Store(), socket, () => Promise.reject()))
+  await handOver((socket) => old.feature.sendToNewParent(socket, () => Promise.reject()))
   t.equal(successor.feature.store.size.entries, 2, 'a failed handover does not block the start')
+})
+
+type Parent = ReturnType<typeof setUp>
+
+/** Upgrades `old`. Returns the new parent, and the old one's end of their socket. */
+async function upgrade(t: Test, old: Parent, messages = 'on', ready = async () => {}) {
+  const successor = setUp(t, messages)
+  const [ours, theirs] = openSocketPair()
+  const socket = openSocket(t, ours)
+  void old.feature.sendToNewParent(socket, ready)
+  await successor.feature.open({ takeSocket: () => theirs } as never)
+  return { ...successor, socket }
+}
+
+/** Upgrades `old` to a parent that requests a link, and then hangs. */
+async function upgradeToHangingParent(t: Test, old: Parent) {
+  const [ours, theirs] = openSocketPair()
+  void old.feature.sendToNewParent(openSocket(t, ours), async () => {})
+  const socket = openSocket(t, theirs)
+  socket.write('store link\n')
+  await pollUntil(() => socket.bytesRead > 0)
+  return socket
+}
+
+test('parent links: a burst of increments during the copy of the store is counted once', async (t) => {
+  new FakeClock(t, { timersOnly: true })
+  const old = setUp(t)
+  for (let i = 0; i < 2_000; i++) old.feature.store.set(`key ${i}`, '\0\u00e9'.repeat(50))
+  const { store } = old.spawn(1)
+  const expected = Array.from({ length: 3_000 }, (_, i) => i + 1)
+  let numbers: Promise<number>[] = []
+  const successor = await upgrade(t, old, 'on', async () => {
+    numbers = expected.map(() => store.increment('n'))
+    await numbers[0]
+  })
+  t.strictSame(await Promise.all(numbers), expected)
+  t.strictSame(successor.feature.store.size, old.feature.store.size)
+  t.equal(successor.feature.store.get('n'), 3_000)
+})
+
+test('parent links: three parents share broadcasts and the newest store', async (t) => {
+  new FakeClock(t, { timersOnly: true })
+  const first = setUp(t)
+  const second = await upgrade(t, first)
+  const third = await upgrade(t, second)
+  const kids = [first, second, third].map(({ spawn }) => spawn(1))
+  const sent = [{ a: 1 }, Buffer.of(0, 1), undefined]
+  for (const [i, { channel }] of kids.entries()) {
+    channel.sendToAll('a', sent[i])
+    await pollUntil(() => kids.every(({ received }) => received.length > i))
+  }
+  const numbers: number[] = []
+  for (const { store } of [...kids, ...kids]) numbers.push(await store.increment('n'))
+  t.strictSame(numbers, [1, 2, 3, 4, 5, 6])
+  for (const { received } of kids) t.strictSame(received, sent)
+})
+
+test("parent links: the new parent's result or error counts, until that parent is gone", async (t) => {
+  new FakeClock(t, { timersOnly: true })
+  const old = setUp(t)
+  const { store } = old.spawn(1)
+  old.feature.store.set('a', 'text')
+  const failed = await upgrade(t, old)
+  failed.feature.store.set('a', 1)
+  failed.feature.store.set('b', 'text')
+  t.equal(await store.increment('a'), 2)
+  await t.rejects(store.increment('b'), { code: 'REFUSED', message: /is not a number/ })
+  await store.set('kept', 1)
+  await failed.feature.close()
+  t.strictSame([await store.get('a'), await store.get('kept')], ['text', 1])
+  const retried = await upgrade(t, old)
+  t.strictSame([await store.increment('kept'), retried.feature.store.get('kept')], [2, 2])
+})
+
+test('parent links: the local store answers if the new parent hangs for 1 s, or dies', async (t) => {
+  useRealTimeScale(t)
+  const clock = new FakeClock(t, { timersOnly: true })
+  const old = setUp(t)
+  const { store } = old.spawn(1)
+  const socket = await upgradeToHangingParent(t, old)
+  const numbers: number[] = []
+  const increment = async (expected: number) => {
+    void store.increment('n').then((n) => numbers.push(n))
+    await pollUntil(() => old.feature.store.get('n') === expected)
+  }
+  await increment(1)
+  clock.advance(999)
+  await runTurns()
+  t.strictSame(numbers, [])
+  clock.advance(1)
+  await pollUntil(() => numbers.length === 1)
+  await increment(2)
+  socket.destroy()
+  await pollUntil(() => numbers.length === 2)
+  t.strictSame(numbers, [1, 2])
+  old.feature.onEvent({ type: 'stopped' } as never)
+  t.match(old.seen.warnings.join(), /^requests to kid.store that the new parent [^:]*: 1$/)
+})
+
+test('parent links: a parent that hangs gets a bounded buffer, and does not block an exit', async (t) => {
+  const clock = new FakeClock(t, { timersOnly: true })
+  const old = setUp(t)
+  const { channel, received } = old.spawn(1, 1, 'app')
+  await upgradeToHangingParent(t, old)
+  for (let i = 1; i <= 6; i++) {
+    channel.sendToAll('a', Buffer.alloc(16e6))
+    await pollUntil(() => received.length === i)
+  }
+  old.feature.onEvent({ type: 'stopped' } as never)
+  t.match(old.seen.warnings.join(), /^[12] messages to kids were lost/)
+  const closed = old.feature.close()
+  clock.advance(1_000)
+  await closed
+})
+
+test("parent links: an app's last large broadcast arrives, except in a handler's kid", async (t) => {
+  new FakeClock(t, { timersOnly: true })
+  const old = setUp(t)
+  const successor = await upgrade(t, old)
+  const [handler, app] = [successor.spawn(1), successor.spawn(2, 1, 'app')]
+  const { channel, received } = old.spawn(1, 1, 'app')
+  t.throws(() => channel.sendToAll('a', Buffer.alloc(2 ** 24)), { code: 'TOO_LONG' })
+  channel.sendToAll('a', Buffer.alloc(2 ** 24 - 1))
+  await pollUntil(() => received.length === 1)
+  await old.feature.close()
+  await pollUntil(() => app.received.length === 1)
+  t.strictSame([(app.received[0] as Buffer).length, handler.received], [2 ** 24 - 1, []])
+  successor.feature.onEvent({ type: 'stopped' } as never)
+  t.match(successor.seen.warnings.join(), /^1 messages to kids were lost/)
+})
+
+test('parent links: a new parent without messages gets the store, but no link', async (t) => {
+  const old = setUp(t)
+  old.feature.store.set('n', 1)
+  const { feature, socket } = await upgrade(t, old, 'off')
+  t.ok(socket.writableEnded)
+  t.strictSame([await old.spawn(1).store.increment('n'), feature.store.get('n')], [2, 1])
 })
 
 test('message pipes: malformed data is a protocol violation only if the kid is still alive', async (t) => {

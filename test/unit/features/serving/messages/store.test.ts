@@ -37,7 +37,7 @@ test('Store: sets, gets, compares and deletes values', async (t) => {
 test('Store: a value that JSON would lose is refused, in the parent and in a kid', async (t) => {
   const store = new Store()
   const client = createStoreClient(async () => t.fail('the parent was asked'))
-  for (const value of [new Map([[1, 2]]), new ArrayBuffer(1)]) {
+  for (const value of [new Map([[1, 2]]), new ArrayBuffer(1), Buffer.of(1), Uint8Array.of(1)]) {
     t.throws(() => store.set('a', value), TypeError)
     await t.rejects(client.set('a', value), TypeError)
     await t.rejects(client.compareAndSet('a', undefined, value), TypeError)
@@ -107,7 +107,12 @@ test('store handover: the new parent takes what fits, and counts the rest', asyn
   for (const key of ['a', 'b', 'c']) oldStore.set(key, { is: key })
   const successor = new Store({ entries: 2, bytes: 1_000 })
   const [ours, theirs] = openSocketPair()
-  const sent = sendStoreToNewParent(oldStore, new Socket({ fd: ours }))
+  const sent = sendStoreToNewParent(
+    oldStore,
+    new Socket({ fd: ours }),
+    async () => {},
+    () => t.fail('linked'),
+  )
   t.equal(await inheritStore(successor, theirs), 1)
   await sent
   t.strictSame(

@@ -17,7 +17,8 @@ const hashOf = (fill: number) => Buffer.alloc(32, fill).toString('base64')
 function createCluster() {
   const server = new SimulatedServer().bringUp(1, 2, 3)
   const channels = new Map<number, unknown>()
-  const messages = { channels, onChannelOpened: [] } as unknown as ServerMessages
+  const otherParents = { forward: () => false }
+  const messages = { channels, otherParents, onChannelOpened: [] } as unknown as ServerMessages
   const relay = new ClusterRelay(server.view, messages)
   const answerers = new Map<string, (data: unknown) => unknown>()
   const recipients: number[] = []
