@@ -105,7 +105,7 @@ export const clientOptionDefinitions = {
     autoDescription:
       'on for http and scgi, off for tcp; an app skips only GET, HEAD and OPTIONS requests and TLS handshakes, and only in an overload',
     description:
-      'Whether to skip a connection, instead of serving it, if its client has disconnected while it was waiting. With on, an app also skips any connection that was reset before a kid accepted it, even one with a POST request.',
+      'Whether to skip a connection, instead of serving it, if its client has disconnected while it was waiting. An HTTP or SCGI write, such as a POST, is skipped only in an overload, and unless you set on yourself, only if its client is known to have waited. With on, an app also skips connections that were reset before a kid accepted them.',
     consumers: ['kid'],
     excludes: [handlersOnlyConflict],
   },

@@ -64,6 +64,8 @@ export type KidIo = typeof systemFunctions & {
   idleTimeMs(): number
   /** Whether the socket's receive buffer has data. */
   hasUnreadBytes(fd: number): boolean
+  /** The start of that data, as Latin-1. A simulation has no bytes. */
+  peekText?(fd: number, maxBytes: number): string
   /** Sets `process.title`. */
   setTitle(title: string): void
   /** A simulation has no memory to release. */
@@ -109,6 +111,10 @@ export const systemIo: KidIo = {
   cpuWaitMs: () => cpuWaitMs.totalMs,
   idleTimeMs: () => performance.nodeTiming.idleTime,
   hasUnreadBytes: (fd) => peek(fd, oneByte) > 0,
+  peekText(fd, maxBytes) {
+    const buffer = Buffer.allocUnsafe(maxBytes)
+    return buffer.toString('latin1', 0, peek(fd, buffer))
+  },
   setTitle: setKidTitle,
   releaseFreeMemory,
 }

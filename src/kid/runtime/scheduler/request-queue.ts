@@ -62,8 +62,8 @@ export function averageTimeoutMs(averageMs: number, waitedMs: number): number {
 }
 
 /**
- * Which abandoned requests are skipped. A handler module skips all whose client has given up, as it
- * does in the backlog. An app skips no write, because plain Node.js would run it.
+ * Which abandoned requests may be skipped. For a handler module, those whose client has given up,
+ * as in the backlog. An app skips no write, because plain Node.js would run it.
  */
 export type SkipRule = 'given up' | 'reads' | 'none'
 
