@@ -93,6 +93,14 @@ withServer(
   },
 )
 
+withServer(
+  'proxy keep-alive: an idle socket has no timeout if the app sets keepAliveTimeoutBuffer',
+  { ...timeoutsApp, env: { BUFFER_MS: '500' } },
+  async (t, served) => {
+    t.strictSame(await timeoutsAround(served, ['/', '/?set']), [false, false, true, false])
+  },
+)
+
 const limitsUploads = fixture('listening/limits-uploads.cjs')
 
 const refusedUploadTitle =

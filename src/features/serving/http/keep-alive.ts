@@ -13,7 +13,6 @@ import type { ConnectionSocket } from '../sockets/connection-socket.js'
 import type { ClientProgress } from './limits/client-progress.js'
 import type { HttpLimits } from './limits/limits.js'
 import { isForwarded, proxyKeepAliveMs } from './limits/proxy-keep-alive.js'
-import { defaultKeepAliveBufferMs } from './limits/server-limits.js'
 import type { ProxyConnections } from './proxy-connections.js'
 import { isRequestComplete, measureRequestLength } from './request-headers.js'
 import type { ConnectionResponses, Response } from './responses.js'
@@ -27,6 +26,8 @@ const shortUploadMs = 500
 export interface ServerKeepAlive {
   readonly limits: HttpLimits
   readonly proxies: ProxyConnections
+  /** The delay of Node's keep-alive timer, which starts after each response. */
+  readonly keepAliveDelayMs: number
   /** Whether Node.js uses this delay for its keep-alive timer, and for no other. */
   isKeepAliveDelay(delayMs: number): boolean
   /** Logs a warning, once, if the app's keepAliveTimeout is too short for common proxies. */
@@ -200,7 +201,7 @@ export class KeepAlive {
     if (socket.timeout) {
       if (socket.ignoresTimeout?.(socket.timeout)) socket.setTimeout(0)
     } else if (this.#progress.isOffloaded && this.#hasRefusedUpload) {
-      const delayMs = this.#server.limits.keepAliveTimeout + defaultKeepAliveBufferMs
+      const delayMs = this.#server.keepAliveDelayMs
       if (this.#server.isKeepAliveDelay(delayMs)) socket.setTimeout(delayMs)
     }
   }

@@ -6,17 +6,22 @@ import type { HttpLimits } from './limits.js'
 /** The defaults of Node.js, in milliseconds. */
 const nodeDefaults = { headersTimeout: 60_000, requestTimeout: 300_000 }
 /** The default of `server.keepAliveTimeoutBuffer`. */
-export const defaultKeepAliveBufferMs = 1_000
+const defaultKeepAliveBufferMs = 1_000
 
-let cachedKeepAliveMs: number | undefined
+let cachedServer: Server | undefined
 
-/**
- * Node's default `keepAliveTimeout`, which depends on the version. Computed lazily, because few
- * kids need it.
- */
-function nodeDefaultKeepAliveMs(): number {
-  cachedKeepAliveMs ??= createServer().keepAliveTimeout
-  return cachedKeepAliveMs
+/** Has Node's defaults, which depend on the version. Created lazily, because few kids need it. */
+function defaultServer(): Server {
+  cachedServer ??= createServer()
+  return cachedServer
+}
+
+/** What Node.js adds to `keepAliveTimeout` for its timer. Before 22.19, it ignores the setting. */
+export function nodeKeepAliveBufferMs(server: object): number {
+  const { keepAliveTimeoutBuffer: bufferMs = -1 } = server as { keepAliveTimeoutBuffer?: number }
+  const isUsed =
+    Number.isFinite(bufferMs) && bufferMs >= 0 && 'keepAliveTimeoutBuffer' in defaultServer()
+  return isUsed ? bufferMs : defaultKeepAliveBufferMs
 }
 
 /**
@@ -52,7 +57,7 @@ export function withServerLimits(limits: HttpLimits, server: Partial<Server>): H
         : server.keepAliveTimeout || Number.POSITIVE_INFINITY
     },
     get isDefaultKeepAlive() {
-      return !isKeepAliveExplicit && server.keepAliveTimeout === nodeDefaultKeepAliveMs()
+      return !isKeepAliveExplicit && server.keepAliveTimeout === defaultServer().keepAliveTimeout
     },
     get keepAliveBufferMs() {
       const { keepAliveTimeoutBuffer } = server as { keepAliveTimeoutBuffer?: number }
