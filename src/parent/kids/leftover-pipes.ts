@@ -3,6 +3,7 @@
  * stdio. The parent keeps reading them, or that process would die of SIGPIPE at its next line.
  */
 
+import { startProcess } from '../../system/processes/start-process.js'
 import type { OutputPipe } from './output-pipe.js'
 
 /** Each costs a descriptor, and a crash loop may leave two behind on every start. */
@@ -31,8 +32,22 @@ export class LeftoverPipes {
     }
   }
 
-  /** Does not wait for the processes that hold the pipes. */
+  /** Neither waits for the processes that hold the pipes, nor ends them. */
   closeAll(): void {
-    for (const pipe of this.#kidByPipe.keys()) pipe.readRestAndClose()
+    for (const pipe of this.#kidByPipe.keys()) pipe.readRestAndClose(discardUntilEof)
+  }
+}
+
+/** Leaves a pipe to `cat`, which outlives this process and exits with the pipe's last writer. */
+function discardUntilEof(fd: number): void {
+  try {
+    startProcess('cat', [], {
+      stdio: [fd, 'ignore', 'ignore'],
+      detached: true,
+      cwd: '/',
+      env: { PATH: process.env.PATH },
+    }).unref()
+  } catch {
+    // The system has refused the spawn. The writers get SIGPIPE, and the stop must go on.
   }
 }

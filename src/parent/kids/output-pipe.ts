@@ -104,9 +104,13 @@ export class OutputPipe {
     if (!this.#isClosed) keepOpen(this)
   }
 
-  /** Reads what the pipe holds now, and closes it. Idempotent. */
-  readRestAndClose(): void {
+  /**
+   * Reads what the pipe holds now, and closes it. Short of EOF, `passOn` first gets the descriptor.
+   * Idempotent.
+   */
+  readRestAndClose(passOn?: (fd: number) => void): void {
     this.readRest()
+    if (!this.#isClosed) passOn?.(this.#fd)
     this.close()
   }
 

@@ -1,7 +1,7 @@
 /** The command with apps and hooks that print or throw whatever they like, and with a full log. */
 
 import { execFileSync } from 'node:child_process'
-import { appendFileSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { appendFileSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
@@ -93,14 +93,16 @@ for (const ending of ['', "throw new Error('failed')"]) {
   })
 }
 
-test('kid output: a child that outlives its kid is still logged, and does not delay the stop', async (t) => {
+test('kid output: a child that outlives its kid is still logged, and survives a stop without delaying it', async (t) => {
+  // At its end, the child prints more than the pipes hold.
   const worker = `
-    const script = 'while [ -e app.cjs ]; do echo tick; sleep 0.1; done'
+    const script = 'while [ -e app.cjs ]; do echo tick; sleep 0.1; done; seq 99999 && seq 99999 >&2 && touch done'
     if (!require('node:fs').existsSync('started'))
       require('node:child_process').spawn('sh', ['-c', script], { stdio: 'inherit' }).unref()
     require('node:fs').writeFileSync('started', '')
     setInterval(() => {}, 1_000)`
-  const { run } = startIn(t, { 'app.cjs': worker }, ['--listen', 'off', '--log-level', 'debug'])
+  const args = ['--listen', 'off', '--log-level', 'debug']
+  const { run, cwd } = startIn(t, { 'app.cjs': worker }, args)
   await run.ready()
   run.signal('SIGHUP')
   await run.logged(/^kid 1 has gone/)
@@ -108,6 +110,8 @@ test('kid output: a child that outlives its kid is still logged, and does not de
   const before = countTicks()
   await waitUntil(() => countTicks() > before + 15, 'lines of the child')
   t.equal(await run.signalAndWait('SIGTERM'), 0)
+  rmSync(join(cwd, 'app.cjs'))
+  await waitUntil(() => existsSync(join(cwd, 'done')), 'the child to finish')
 })
 
 test('hooks: an error that a hook leaves unhandled is logged, and any other crashes the parent', async (t) => {
