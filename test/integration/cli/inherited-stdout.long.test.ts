@@ -86,16 +86,33 @@ for (const [name, source, args] of [
   })
 }
 
-test('kidOutput inherit: the exit of a kid waits for a reader that lags', async (t) => {
-  const source = `module.exports = ${listener()}
-    module.exports.teardown = () => console.error('teardown')`
-  const run = await start(t, source, handlerArgs)
-  await fillBuffer(t, run)
-  run.signal('SIGTERM')
-  await run.waitForOutput('teardown\n')
-  run.process.stdout?.resume()
-  t.equal(await run.end(t), 0)
-  t.equal(run.stdout.length, lineCount * line.length)
+for (const ending of ['', 'process.stdout.end()'])
+  test(`kidOutput inherit: the exit of a kid waits for a reader that lags${ending && `, after ${ending}`}`, async (t) => {
+    const source = `module.exports = ${listener()}
+    module.exports.teardown = () => {
+      ${ending}
+      console.error('teardown')
+    }`
+    const run = await start(t, source, handlerArgs)
+    await fillBuffer(t, run)
+    run.signal('SIGTERM')
+    await run.waitForOutput('teardown\n')
+    run.process.stdout?.resume()
+    t.equal(await run.end(t), 0)
+    t.equal(run.stdout.length, lineCount * line.length)
+  })
+
+test("kidOutput inherit: process.stdout.end() ends only that kid's output", async (t) => {
+  const source = `${app()}
+    process.on('SIGTERM', () => process.stdout.end(() => process.exit()))`
+  const run = await start(t, source)
+  t.match(stdoutOf(run.pid), /^socket:/)
+  const oldPid = await request(run)
+  run.signal('SIGHUP')
+  await waitUntil(() => !isAlive(oldPid), 'the old kid to exit')
+  await request(run)
+  await waitUntil(() => run.stdout === line.repeat(2), "the new kid's line")
+  await run.stop(t)
 })
 
 test('kidOutput inherit: a reader that never returns does not get a draining kid killed', async (t) => {

@@ -1,4 +1,4 @@
-/** Lets a slow reader take what a kid has buffered for an inherited stdout, before the kid exits. */
+/** Ends a kid's use of an inherited stdout: flushes it at the exit, and leaves it open for others. */
 
 import type { KidFeature } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
@@ -6,6 +6,8 @@ import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 const flushTimeoutMs = 5_000
 
 export function attach({ drain }: KidProcess): KidFeature {
+  // On a socket, as under systemd, `end()` calls shutdown(2), which ends every process's output.
+  process.stdout._final = (callback) => callback()
   const close = () =>
     new Promise<void>((resolve) => {
       if (process.stdout.writableLength === 0) return resolve()
@@ -13,8 +15,10 @@ export function attach({ drain }: KidProcess): KidFeature {
         resolve,
         Math.min(flushTimeoutMs, drain.deadlines.exitDeadline - performance.now()),
       )
-      // The callback runs after all earlier writes. EPIPE must not turn the exit into a crash.
-      process.stdout.on('error', () => resolve()).write('', () => resolve())
+      // EPIPE must not turn the exit into a crash.
+      process.stdout.on('error', () => resolve()).on('finish', resolve)
+      // The callback runs after all earlier writes.
+      if (!process.stdout.writableEnded) process.stdout.write('', () => resolve())
     })
   return { close }
 }
