@@ -16,6 +16,7 @@ interface BuiltinModules {
   net: typeof import('node:net')
   os: typeof import('node:os')
   readline: typeof import('node:readline')
+  stream: typeof import('node:stream')
   timers: typeof import('node:timers')
   tls: typeof import('node:tls')
   util: typeof import('node:util')

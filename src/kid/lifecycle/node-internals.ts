@@ -36,6 +36,8 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'patch', name: 'process.execArgv, process.argv, process.execPath, process.title', purpose: 'hiding our own flags from the app and its child processes, and naming a kid in ps' },
   { kind: 'patch', name: 'symbols named preforkd.* on process, servers, sockets and responses', purpose: "state that the app's copy of preforkd must find too" },
   { kind: 'patch', name: 'the getters of process.stdout and process.stderr', purpose: 'blocking writes, so that no output is lost at exit', probe: hasStdioGetters },
+  { kind: 'patch', name: 'process.stdout._final(), with kidOutput inherit', purpose: 'keeping end() from shutting down a socket that all kids share' },
+  { kind: 'private', name: 'the name of the end listener that readable.pipe() adds', purpose: 'recognizing end: false in an SCGI handler', probe: namesPipeListener },
   { kind: 'patch', name: 'process.setuid(), seteuid(), setgid(), setegid()', purpose: 'keeping the signal that kills a kid when its parent dies' },
   { kind: 'patch', name: 'process.send, process.connected, process.disconnect()', purpose: 'messages between kids, and waitReady' },
   { kind: 'patch', name: 'the prototype of process.env', purpose: 'FORCE_COLOR on a terminal and the variable of --watch, which child processes must not inherit' },
@@ -151,6 +153,13 @@ function hasFunction(owner: object, name: string): boolean {
 
 function hasAllProperties(owner: object, expected: object): boolean {
   return Object.entries(expected).every(([name, value]) => Reflect.get(owner, name) === value)
+}
+
+function namesPipeListener(): boolean {
+  const { PassThrough } = loadBuiltinModule('stream')
+  const source = new PassThrough()
+  source.pipe(new PassThrough(), { end: false })
+  return source.listeners('end').at(-1)?.name === 'unpipe'
 }
 
 function hasStdioGetters(): boolean {

@@ -6,7 +6,7 @@
 import type { Socket } from 'node:net'
 import { type Readable, Writable } from 'node:stream'
 import { firstLineOfError } from '../../../common/errors.js'
-import { cancelResetOnClose, resetOnClose } from '../../../system/descriptors.js'
+import { cancelResetOnClose, pollPeerState, resetOnClose } from '../../../system/descriptors.js'
 import { PipedSources } from '../sockets/piped-sources.js'
 import {
   type IdleTimer,
@@ -25,6 +25,10 @@ const maxHeaderScanBytes = 4_096
 /** Together 1 s. Polls are counted, so that a blocked event loop does not use up the time. */
 const pipePollIntervalMs = 20
 const maxPipePolls = 50
+
+/** Together 30 s: how long a handler that must end its response may be silent without a client. */
+const endPollIntervalMs = 1_000
+const maxSilentPolls = 30
 
 /** What a response needs to know of its request, and reports to it. */
 export interface ResponseOwner {
@@ -53,6 +57,7 @@ export class Response extends Writable {
   readonly #owner: ResponseOwner | undefined
   #sendTimer: IdleTimer | undefined
   #pipes: PipedSources | undefined
+  #wasPipedWithoutEnd = false
   /** The size of the write that has not called back yet. */
   #pendingBytes = 0
   #wasEndedByReturn = false
@@ -80,6 +85,8 @@ export class Response extends Writable {
     this.on('pipe', (source: Readable) => {
       this.#pipes ??= new PipedSources()
       this.#pipes.add(source)
+      // The event lacks the options. Only the listener that `pipe()` has just added shows them.
+      this.#wasPipedWithoutEnd ||= source.listeners('end').at(-1)?.name === 'unpipe'
     })
     this.on('unpipe', (source: Readable) => this.#pipes?.delete(source))
     socket.on('error', (cause) => this.failAsDisconnected(cause))
@@ -95,6 +102,35 @@ export class Response extends Writable {
   /** Whether a stream that is piped to the response may still write. */
   get hasOpenPipe(): boolean {
     return this.#pipes?.state === 'open'
+  }
+
+  /** Whether a pipe with `end: false` may still be open, after which the handler can write more. */
+  get isEndLeftToHandler(): boolean {
+    return this.#wasPipedWithoutEnd && this.hasOpenPipe && this.writable
+  }
+
+  /**
+   * Waits until the response has closed. Resolves with false if the handler seems to have forgotten
+   * `end()`, which would hold the slot forever. A FIN alone proves nothing, because the client may
+   * still be reading. A client whose `body` has failed counts as closed.
+   */
+  waitForEnd(body: Readable): Promise<boolean> {
+    const socket = this.#socket
+    let { bytesWritten } = socket
+    let silentPolls = 0
+    return new Promise((resolve) => {
+      const timer = setInterval(() => {
+        const isSending = socket.writableLength > 0 || socket.bytesWritten > bytesWritten
+        bytesWritten = socket.bytesWritten
+        const hasClient = !body.errored && pollPeerState(descriptorOf(socket)) === 'open'
+        silentPolls = isSending || hasClient ? 0 : silentPolls + 1
+        if (silentPolls >= maxSilentPolls) resolve(false)
+      }, endPollIntervalMs)
+      this.once('close', () => {
+        clearInterval(timer)
+        resolve(true)
+      })
+    })
   }
 
   /**

@@ -2,7 +2,9 @@
  * The header, body and response of an SCGI request on a socket, with a clock that the test moves.
  */
 
-import { PassThrough, Readable } from 'node:stream'
+import { once } from 'node:events'
+import { PassThrough, Readable, type Writable } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
 import { type Test, test } from 'tap'
 import { ScgiClientError } from '../../../../../src/features/serving/scgi/client-error.js'
 import { readHeader, scgi } from '../../../../../src/features/serving/scgi/handler.js'
@@ -273,8 +275,9 @@ test('SCGI: a source that ends after the handler has returned is sent whole, als
   const clock = new FakeClock(t)
   for (const end of [true, false]) {
     const { socket, peer, counts, served } = serve(t, (_env, _body, out) => {
-      Readable.from([Buffer.alloc(4_000_000), 'a', 'b']).pipe(out, { end })
-      return end ? undefined : Promise.resolve()
+      const source = Readable.from([Buffer.alloc(4_000_000), 'a', 'b'])
+      source.pipe(out, { end })
+      if (!end) source.on('end', () => out.end())
     })
     peer.pause().write(header(0))
     await pollUntil(() => socket.writableLength > 0 || socket.destroyed)
@@ -287,18 +290,68 @@ test('SCGI: a source that ends after the handler has returned is sent whole, als
   }
 })
 
-test('SCGI: without a promise, a response that is still open after its pipe is cut', async (t) => {
-  for (const ends of [true, false]) {
-    const { socket, peer, counts, served } = serve(t, (_env, _body, out) => {
-      const source = Readable.from(['a'])
-      source.pipe(out, { end: false })
-      if (ends) source.on('end', () => out.end('b'))
-    })
-    peer.on('error', () => {}).write(header(0))
+/** Serves a request whose handler pipes `source` with `end: false`, and returns `result`. */
+async function serveOpenPipe(t: Test, result?: Promise<void>, contentLength = 0) {
+  const source = new PassThrough()
+  let response!: Writable
+  const connection = serve(t, (_env, body, out) => {
+    body.resume()
+    response = source.pipe(out, { end: false })
+    return result
+  })
+  source.write('head ')
+  connection.peer.write(header(contentLength))
+  await pollUntil(() => connection.peer.text === 'head ')
+  return { ...connection, source, response }
+}
+
+test('SCGI: a handler that pipes with end: false ends its response itself, however late', async (t) => {
+  const clock = new FakeClock(t)
+  for (const result of [undefined, Promise.resolve()]) {
+    const { peer, counts, served, source, response } = await serveOpenPipe(t, result)
+    await clock.advanceAsync(60_000)
+    source.end('rows ')
+    await pollUntil(() => source.readableEnded)
+    await clock.advanceAsync(60_000)
+    response.end('trailer')
     await served
     await pollUntil(() => peer.closed)
-    t.strictSame([socket.writableEnded, counts.errors], [ends, ends ? 0 : 1])
+    t.strictSame([peer.text, counts.errors, clock.timerCount], ['head rows trailer', 0, 0])
   }
+})
+
+test('SCGI: a response that is never ended is cut 30 s after both its last write and the FIN', async (t) => {
+  const clock = new FakeClock(t)
+  for (const sourceEnds of [true, false]) {
+    const { socket, peer, counts, served, source, response } = await serveOpenPipe(t)
+    if (sourceEnds) source.end()
+    await once(peer.end(), 'finish')
+    await clock.advanceAsync(29_000)
+    response.write('more')
+    await clock.advanceAsync(30_000)
+    t.strictSame([socket.destroyed, counts.errors], [false, 0], 'the client may still be reading')
+    await clock.advanceAsync(1_000)
+    await served
+    t.strictSame([socket.destroyed, socket.writableEnded, counts.errors], [true, false, 1])
+  }
+})
+
+test('SCGI: a client whose body times out cannot hold a response that is never ended', async (t) => {
+  const clock = new FakeClock(t)
+  const { socket, served } = await serveOpenPipe(t, undefined, 5)
+  await clock.advanceAsync(scgiLimits().requestTimeout + 32_000)
+  await served
+  t.strictSame([socket.destroyed, socket.writableEnded], [true, false])
+})
+
+test('SCGI: a promise that covers its pipe with end: false ends the response', async (t) => {
+  const { peer, counts } = serve(t, async (_env, _body, out) => {
+    await pipeline(Readable.from(['a']), out, { end: false })
+    out.write('b')
+  })
+  peer.write(header(0))
+  await pollUntil(() => peer.closed)
+  t.strictSame([peer.text, counts.errors], ['ab', 0])
 })
 
 test('SCGI: a source that fails or stays open after the handler has returned is cut', async (t) => {
