@@ -260,6 +260,18 @@ test('parent links: the local store answers if the new parent hangs for 1 s, or 
   t.match(old.seen.warnings.join(), /^requests to kid.store that the new parent [^:]*: 1$/)
 })
 
+test('parent links: store requests that wait for the new parent are not refused as too many', async (t) => {
+  new FakeClock(t, { timersOnly: true })
+  const old = setUp(t)
+  const { channel, store } = old.spawn(1)
+  const socket = await upgradeToHangingParent(t, old)
+  const numbers = Promise.all(Array.from({ length: 1_100 }, () => store.increment('n')))
+  old.feature.answer('other', () => 'answered')
+  t.equal(await channel.ask('other'), 'answered')
+  socket.destroy()
+  t.equal((await numbers).at(-1), 1_100)
+})
+
 test('parent links: a parent that hangs gets a bounded buffer, and does not block an exit', async (t) => {
   const clock = new FakeClock(t, { timersOnly: true })
   const old = setUp(t)
