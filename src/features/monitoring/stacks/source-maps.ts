@@ -9,7 +9,11 @@ import type { Options } from '../../../options/registry.js'
 import { openSharedMemory } from '../../../system/files/shared-memory.js'
 import { identityOf } from '../../../system/processes/identity.js'
 import { findLauncher, launchArguments } from '../../../system/processes/launcher.js'
-import { nodeExecutable, startProcess } from '../../../system/processes/start-process.js'
+import {
+  nodeExecutable,
+  signalProcess,
+  startProcess,
+} from '../../../system/processes/start-process.js'
 import { readTimeScale } from '../../../system/time-scale.js'
 import type { StackFrame } from './stack-frames.js'
 import type { CompiledFrame } from './stack-record.js'
@@ -80,10 +84,13 @@ async function runScript(input: unknown, options: Options): Promise<unknown> {
       stdio: [fd, fd, 'ignore'],
       // Like a kid, it must not reach the parent's terminal.
       detached: true,
-      timeout: timeoutMs * readTimeScale(),
-      killSignal: 'SIGKILL',
     })
-    await once(child, 'exit')
+    // Not spawn's timeout, which waits for the exit: a process on a hung mount survives SIGKILL.
+    const signal = AbortSignal.timeout(timeoutMs * readTimeScale())
+    await once(child, 'exit', { signal }).finally(() => {
+      signalProcess(child, 'SIGKILL')
+      child.unref()
+    })
     const answer = Buffer.alloc(maxAnswerBytes)
     const answerBytes = readSync(fd, answer, 0, answer.length, inputBytes)
     return JSON.parse(answer.toString('utf8', 0, answerBytes))
