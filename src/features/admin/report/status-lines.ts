@@ -182,6 +182,8 @@ function detailLines(report: ShownReport): StatusLine[] {
 
 function generationLine(report: ShownReport): StatusLine {
   const { now, generation } = report
+  // A generation has no age until its reload has a result.
+  if (report.runningReload && !report.reloading) return ['generation', `${generation}`]
   const isBesideCanary = report.canary?.old.generation === generation
   const age =
     report.reloading && !isBesideCanary

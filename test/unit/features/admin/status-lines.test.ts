@@ -65,10 +65,15 @@ test('describeStatus: each state has its notice, which a brief status prints too
   }
 })
 
+test('status: a generation whose reload waits for a port has no age', async (t) => {
+  const report = statusResponse({ generation: 2, runningReload: 'normal' })
+  t.match(formatServerStatus(report), '\ngeneration  2\n')
+})
+
 test('describeStatus: a redacted report has the same notices, without paths or reasons', async (t) => {
   const report = serverReport({
     ...failed('secret'),
-    runningReload: 'normal',
+    ...reloadWith(),
     slowStart: 'secret',
     release: { ...rejected, current: '/secret/1', previous: '/secret/0', next: '/secret/2' },
     crashes: { count: 1, last: { at: now, kid: 3, how: 'secret', message: 'secret' } },
@@ -76,9 +81,9 @@ test('describeStatus: a redacted report has the same notices, without paths or r
   const json = JSON.stringify(redactReport(report))
   t.notMatch(json, 'secret')
   t.strictSame(listNotices(JSON.parse(json)), [
-    'info reload: in progress',
+    'info reload: in progress: generation 2 is starting',
     'warn on disk: the code on disk was rejected: another release',
-    `warn generation: 1 for 30s; the last reload failed at ${time}`,
+    `warn generation: 2 is replacing older kids; the last reload failed at ${time}`,
     `warn crashes: 1; latest at ${time}, kid 3`,
   ])
 })
