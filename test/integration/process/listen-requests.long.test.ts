@@ -27,7 +27,7 @@ const wellFormed: readonly string[] = [
   // Closes a listener that it has, and then closes it again.
   'close 0\nclose 0\n',
   'listen \x00\nlisten 127.0.0.1:65536\nlisten fd:1\nlisten fd:999\nlisten systemd\n',
-  'listen unix:/nowhere/s\nlisten 127.0.0.1:0?tls\nexport 0\n',
+  'listen unix:/nowhere/s\nlisten 127.0.0.1:0?tls\nlisten 0\nvacate 7\n',
   // More replies than the pipe can hold.
   'listen 127.0.0.1:0\nclose 8\n'.repeat(5_000),
 ]
