@@ -9,7 +9,7 @@ export const deployOptionDefinitions = {
     kind: choiceKind(['on', 'off']),
     default: 'on',
     description:
-      'Whether a reload first tries one new kid on real traffic. The trial takes a few seconds, or longer if its result is unclear. The reload fails if that kid crashes, hangs or fails clearly more requests than the old kids.',
+      'Whether a reload first tries one new kid on real traffic. The trial takes a few seconds, or longer if its result is unclear. The reload fails if that kid crashes, hangs or fails clearly more requests than the old kids. With off, a reload or an upgrade also does not require the ports of the old kids.',
     consumers: ['parent'],
   },
   canary: {

@@ -65,7 +65,8 @@ export class UnitMember {
    */
   protected reportServedListeners(isServed: (listener: InheritedListener) => boolean): void {
     const { listeners, settings } = this.kid.startupInfo
-    if (settings.places !== undefined || this.kid.handleDependencies.signal.aborted) return
+    if (settings.dynamicListeners !== undefined || this.kid.handleDependencies.signal.aborted)
+      return
     const before = this.servedListeners
     this.servedListeners = this.inheritedListeners.filter(isServed).map(({ number }) => number)
     for (const listener of this.inheritedListeners) {

@@ -187,7 +187,7 @@ export class UnitPrimary extends UnitMember {
     // A draining kid has closed its listeners.
     if (this.kid.handleDependencies.signal.aborted)
       return { listeners: undefined, spareSocketFds: {}, featureFds: sharedFds }
-    const spareSocketFds = this.kid.startupInfo.settings.places?.spares ?? {}
+    const spareSocketFds = this.kid.startupInfo.settings.dynamicListeners?.unboundSocketFds ?? {}
     return { listeners: this.inheritedListeners, spareSocketFds, featureFds: sharedFds }
   }
 

@@ -71,8 +71,11 @@ export function spawnWorker(
   const settings: KidSettings = {
     ...plannedSettings,
     ...inheritAll(inheritedFds.featureFds),
-    ...(plannedSettings.places && {
-      places: { ...plannedSettings.places, spares: inheritAll(inheritedFds.spareSocketFds) },
+    ...(plannedSettings.dynamicListeners && {
+      dynamicListeners: {
+        ...plannedSettings.dynamicListeners,
+        unboundSocketFds: inheritAll(inheritedFds.spareSocketFds),
+      },
     }),
     firstListenerFd,
     workerExecArgv: execArgv,

@@ -97,9 +97,9 @@ async function createDynamic(t: Test, changes: object = {}, isKidUp = false) {
   const pipes = [requests.writeFd, replies.readFd] as const
   const settings = {
     pipes,
-    spares: { 7: spare.fd },
-    usual: [0],
-    handed: 0,
+    unboundSocketFds: { 7: spare.fd },
+    expectedListeners: [0],
+    activatedCount: 0,
     ...changes,
   }
   const claims = new DynamicListeners(
@@ -179,7 +179,7 @@ test('DynamicListeners: a kid serves a listener from when it claims it until it 
   t.equal(exchange(() => claims.stopWaitingForMissing()).line, 'close 0')
   const { result } = claim(
     { port: 1 },
-    { type: 'at', places: [{ listener: 0 }, { listener: 1, spare: 7 }] },
+    { type: 'at', listeners: [{ listener: 0 }, { listener: 1, spare: 7 }] },
   )
   t.hasStrict(result, [
     { number: 0, port },
@@ -193,7 +193,7 @@ test('DynamicListeners: a kid serves a listener from when it claims it until it 
 })
 
 test('DynamicListeners: sets LISTEN_FDS for socket activation, and warns if no more addresses can be shared', async (t) => {
-  const { claims, claim } = await createDynamic(t, { usual: [], handed: 1 })
+  const { claims, claim } = await createDynamic(t, { expectedListeners: [], activatedCount: 1 })
   t.strictSame([claims.hasClaimedAll, claims.nextListenTimeoutMs], [false, 100])
   const { LISTEN_FDS, LISTEN_PID, LISTEN_FDNAMES } = process.env
   t.strictSame([LISTEN_FDS, LISTEN_PID, LISTEN_FDNAMES], ['1', `${process.pid}`, 'a;b'])

@@ -37,7 +37,7 @@ function startPrograms(t: Test, { isTrial = false, options = {} } = {}) {
     /** Resolves with the numbers of the kid's listeners, or with any other reply. */
     const ask = async (line: string) => {
       const reply = await kid.ask(line)
-      return reply.places?.map(({ listener }: { listener: number }) => listener) ?? reply
+      return reply.listeners?.map(({ listener }: { listener: number }) => listener) ?? reply
     }
     return { ask, raw: kid, settings: part.settings?.(Number) }
   }
@@ -53,8 +53,12 @@ test('listen requests: kids that ask for one path at once share one listener', a
   const kids = [connect(1), connect(2), connect(3)] as const
   const replies = await Promise.all(kids.slice(1).map(({ raw }) => raw.ask(`listen unix:${path}`)))
   t.strictSame(replies[0], replies[1])
-  const [{ spare }] = replies[0].places
-  t.equal(kids[0].settings?.places?.spares[spare], server.listeners[0]?.fd, 'all have inherited it')
+  const [{ spare }] = replies[0].listeners
+  t.equal(
+    kids[0].settings?.dynamicListeners?.unboundSocketFds[spare],
+    server.listeners[0]?.fd,
+    'all have inherited it',
+  )
   t.strictSame([...(server.kid(2).servedListeners ?? [])], [0])
   unlinkSync(path)
   t.strictSame(await kids[0].ask(`listen unix:${path}`), [0])
@@ -164,15 +168,15 @@ test('listen requests: a new kid is expected to open the listeners that all runn
   for (const name of ['a', 'b']) await first.ask(`listen unix:${directory}/${name}`)
   server.bringUp(1)
   const second = connect(2)
-  t.strictSame(second.settings?.places?.usual, [0, 1])
+  t.strictSame(second.settings?.dynamicListeners?.expectedListeners, [0, 1])
   t.equal(second.settings?.portWaitMs, undefined)
   await second.ask(`listen unix:${directory}/b`)
   server.bringUp(2)
   const { settings } = connect(server.reload())
-  t.strictSame(settings?.places?.usual, [1])
+  t.strictSame(settings?.dynamicListeners?.expectedListeners, [1])
   t.equal(settings?.portWaitMs, 10_000)
   feature.close()
-  t.strictSame(Object.values(settings?.places?.spares ?? {}).filter(isOpen), [])
+  t.strictSame(Object.values(settings?.dynamicListeners?.unboundSocketFds ?? {}).filter(isOpen), [])
 })
 
 test('portWaitMsDuringReload: only the first kid of a reload waits for the old ports', async (t) => {

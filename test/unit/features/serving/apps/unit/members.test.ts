@@ -97,7 +97,11 @@ test('UnitMember: reports each change in the configured listeners that it serves
     [member.serve(0), Object.keys(listeners)],
     [[change(0, true), change(1, false)], ['0']],
   )
-  t.strictSame(createMember({ places: {} }).serve(1), [], 'the parent knows dynamic listeners')
+  t.strictSame(
+    createMember({ dynamicListeners: {} }).serve(1),
+    [],
+    'the parent knows dynamic listeners',
+  )
   controller.abort()
   t.strictSame(member.serve(1), [])
 })
