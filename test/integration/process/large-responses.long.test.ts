@@ -2,11 +2,13 @@
 
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
 import { binding } from '../../../src/system/binding.js'
 import { enlargeSendBuffer } from '../../../src/system/sockets/send-buffer.js'
+import { shortTempDirectory } from '../../support/harness/addresses.js'
 import { makeCertificate } from '../../support/harness/certificates.js'
 import {
   distantLinkSkipReason,
@@ -39,11 +41,12 @@ const endsResponse = '(request, response) => response.end(body())'
 async function start(t: Test, handler: string, flags: string[], count: number, request = closing) {
   const link = await openDistantLink(2)
   t.teardown(link.close)
-  const directory = t.testdir({
-    'handler.mjs': `
-      const body = () => (console.error("responds"), Buffer.alloc(${size}, '#'))
-      export default ${handler}`,
-  })
+  const directory = shortTempDirectory(t)
+  writeFileSync(
+    join(directory, 'handler.mjs'),
+    `const body = () => (console.error("responds"), Buffer.alloc(${size}, '#'))
+    export default ${handler}`,
+  )
   const isTls = flags.includes('tls')
   const args = ['--handler', join(directory, 'handler.mjs'), '--kids', '1', '--slots', '1']
   args.push('--listen', `${nearHost}:8000${isTls ? '?tls' : ''}`, '--control', 'off')
@@ -155,12 +158,18 @@ test('large response: connectionTimeout still limits a TCP handler', { skip }, a
 })
 
 test('large response: a stop waits for a client that has stalled', { skip }, async (t) => {
-  const server = await start(t, '(socket) => socket.end(body())', [], 1)
-  await server.waitForResponses(1)
-  await waitForStall(server, 5_000)
-  void server.stop()
-  await waitForStall(server, 9_000)
-  t.strictSame(await server.resumeAndStop(), [size])
+  const stopInStall = async (handler: string, flags: string[]) => {
+    const server = await start(t, handler, flags, 1)
+    await server.waitForResponses(1)
+    await waitForStall(server, 5_000)
+    void server.stop()
+    await waitForStall(server, 9_000)
+    t.strictSame(await server.resumeAndStop(), [size], handler)
+  }
+  await Promise.all([
+    stopInStall('(socket) => socket.end(body())', []),
+    stopInStall('(connection) => connection.write(body())', ['--blocking', 'on']),
+  ])
 })
 
 for (const [kind, request] of Object.entries({ keepAlive, closing })) {

@@ -57,7 +57,12 @@ export function serveSequentially(
   return (fd, kid) => {
     if (tcpKeepAlive !== undefined) enableKeepAlive(fd, tcpKeepAlive)
     const connection = new BlockingConnection(fd, resetsOnFailure, onBlocking)
-    connection.offloadOutput = () => offloadOutput(fd, kid)
+    let isOffloaded = false
+    connection.offloadOutput = () => {
+      const hasGrown = offloadOutput(fd, kid)
+      isOffloaded ||= hasGrown
+      return hasGrown
+    }
     let events: ConnectionEvents | undefined
     let hasEnded = false
     let hasSeenFin = false
@@ -70,7 +75,7 @@ export function serveSequentially(
       events?.complete()
       const notifyClosed = () => events?.closed()
       if (!mustDrain) notifyClosed()
-      else closeWithLingering(fd, kid, notifyClosed)
+      else closeWithLingering(fd, kid, notifyClosed, { isOffloaded })
       const queueIndex = waitingStarts.indexOf(runHandler)
       if (queueIndex >= 0) waitingStarts.splice(queueIndex, 1)
       else if (waitingStarts.length > 0) runOnEmptyStack(startNext)

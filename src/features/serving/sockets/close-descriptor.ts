@@ -1,4 +1,4 @@
-/** The lingering close of a connection that was served without a `net.Socket`. */
+/** The lingering close of a connection that has no `net.Socket`, or has lost it. */
 
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { type HandlerConfig, SocketConnection } from './socket-connection.js'
@@ -9,10 +9,13 @@ const lingeringCloseConfig: HandlerConfig = {
 }
 
 /** Sends FIN, and discards what the client still sends, so that no RST destroys the response. */
-export function closeWithLingering(fd: number, kid: Kid, onClosed: () => void): void {
-  new SocketConnection(fd, kid, lingeringCloseConfig).start({
-    complete() {},
-    clientGone() {},
-    closed: onClosed,
-  })
+export function closeWithLingering(
+  fd: number,
+  kid: Kid,
+  onClosed: () => void,
+  { isOffloaded = false } = {},
+): void {
+  const connection = new SocketConnection(fd, kid, lingeringCloseConfig)
+  connection.isOffloaded = isOffloaded
+  connection.start({ complete() {}, clientGone() {}, closed: onClosed })
 }
