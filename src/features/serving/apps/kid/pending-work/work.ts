@@ -156,7 +156,7 @@ export class PendingWork implements AppWork {
       ...this.#responses.listPending(scope, referenced, since),
       ...this.#timers.listPending(scope, history),
       ...this.#children.listPending(scope, referenced),
-      ...this.#workers.listPending(scope),
+      ...this.#workers.listPending(scope, referenced),
     ].filter(({ count }) => count > 0)
   }
 }
