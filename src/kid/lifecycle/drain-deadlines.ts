@@ -10,7 +10,7 @@ const maxTeardownReserveMs = 500
 const maxCleanupReserveMs = 3_000
 /** Without such code, the exit itself has this long, or a tenth of the timeout. */
 const maxExitReserveMs = 1_000
-/** How long raw connections may delay the signal if the exit is being waited for. */
+/** How long raw connections, WebSockets and other kids may delay the signal of an urgent exit. */
 const urgentRawTimeoutMs = 5_000
 /** How long work may delay an exit that is being waited for. `docker stop` allows 10 s in total. */
 const urgentWorkTimeoutMs = 3_000
@@ -59,6 +59,12 @@ export interface DrainDeadlines {
   readonly lingerDeadline: number
   /** `drainGrace` ends then at the latest, because an app gets its signal only afterwards. */
   readonly graceDeadline: number
+  /** Output keeps a WebSocket open until then. The rest is for the work that its close starts. */
+  readonly flushDeadline: number
+  /** The same for an app with a listener, whose signal also waits for that output until then. */
+  readonly catchUpDeadline: number
+  /** A primary stays until then for the messages of other kids. */
+  readonly primaryDeadline: number
 }
 
 export function computeDrainDeadlines(facts: DrainInputs): DrainDeadlines {
@@ -76,6 +82,7 @@ export function computeDrainDeadlines(facts: DrainInputs): DrainDeadlines {
     : Math.min(maxExitReserveMs, timeoutMs / 10)
   const closeDeadline = killDeadline - closeReserveMs
   const halfTimeAt = killDeadline - timeoutMs / 2
+  const exitDeadline = killDeadline - Math.min(maxTeardownReserveMs, timeoutMs / 10)
   const { slow, stalled } = findOutputDeadlines(facts, halfTimeAt, closeDeadline)
   return {
     workDeadline: Math.max(responseWorkEndsAt, Math.min(rawDeadline, rawWorkEndsAt)),
@@ -85,9 +92,12 @@ export function computeDrainDeadlines(facts: DrainInputs): DrainDeadlines {
     stallDeadline: Math.min(signalDeadline, stalled),
     signalDeadline,
     closeDeadline,
-    exitDeadline: killDeadline - Math.min(maxTeardownReserveMs, timeoutMs / 10),
+    exitDeadline,
     lingerDeadline: slow,
     graceDeadline: facts.hasAppDrainGrace ? halfTimeAt : closeDeadline,
+    flushDeadline: Math.min(slow, halfTimeAt),
+    catchUpDeadline: Math.min(slow, halfTimeAt, rawDeadline),
+    primaryDeadline: facts.hasShutdownCode ? Math.min(halfTimeAt, rawDeadline) : exitDeadline,
   }
 }
 

@@ -32,20 +32,20 @@ export class DrainReporter {
   readonly #kid: LoggingKid
   readonly #clock: DrainClock
   /** The steps that a quick stop has overtaken have nothing to report. */
-  readonly #isTearingDown: () => boolean
+  readonly #hasQuit: () => boolean
   #blockingLoggedAt: number | undefined
   #hasLoggedUnansweredWrites = false
 
-  constructor(kid: LoggingKid, clock: DrainClock, isTearingDown: () => boolean) {
+  constructor(kid: LoggingKid, clock: DrainClock, hasQuit: () => boolean) {
     this.#kid = kid
     this.#clock = clock
-    this.#isTearingDown = isTearingDown
+    this.#hasQuit = hasQuit
   }
 
   /** The parent finds these lines by their fields, for `preforkd stop` and `reload`. */
   logUnfinishedWork(drainStep: DrainStep, pending: PendingItem[], isWorkLimit = false): void {
     const known = pending.filter(isRequestWork)
-    if (known.length === 0 || this.#isTearingDown()) return
+    if (known.length === 0 || this.#hasQuit()) return
     const needsTime = known.some(
       (each) => !each.hasFixedLimit && (isWorkLimit || !each.mayBeOneWay),
     )
@@ -68,7 +68,7 @@ export class DrainReporter {
 
   /** The intervals, loops and child processes that would have kept plain `node` running. */
   logBackgroundWork(pending: PendingItem[]): void {
-    if (pending.length === 0 || this.#isTearingDown()) return
+    if (pending.length === 0 || this.#hasQuit()) return
     const hint = pending.some(({ isDropped }) => isDropped)
       ? ' (to wait for long timers, set waitForWork to a duration)'
       : ''

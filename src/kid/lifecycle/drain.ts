@@ -14,6 +14,7 @@ import {
 } from './drain-deadlines.js'
 import { DrainReporter, type LoggingKid } from './drain-reporter.js'
 import { DrainingConnections } from './draining-connections.js'
+import { DrainingWebSockets } from './draining-websockets.js'
 import type { AppWork, KidFeature, KidService, PendingWorkScope } from './feature.js'
 import { ShutdownSignal, type SignalledKid } from './shutdown-signal.js'
 import { StreamCloser } from './stream-closer.js'
@@ -31,6 +32,9 @@ const quickTeardownMs = 500
 
 /** How long the app may send final messages on its streams before the kid starts to close them. */
 const streamCloseGraceMs = 1_000
+
+/** After that, output may keep a WebSocket open this long. Many apps force their exit after 5 s. */
+const signalledFlushMs = 3_000
 
 /** What the sequence needs of its kid. `KidProcess` documents the members. */
 interface DrainableKid extends SignalledKid, LoggingKid {
@@ -55,11 +59,13 @@ export class DrainSequence {
   readonly #kid: DrainableKid
   readonly #clock: DrainClock
   readonly #connections: DrainingConnections
+  readonly #webSockets: DrainingWebSockets
   readonly #reporter: DrainReporter
   readonly #streamCloser = new StreamCloser()
   readonly #quietCloser = new StreamCloser()
   /** `teardown` also ends a sequence that a quick stop has overtaken. */
   #phase: 'serving' | 'draining' | 'signalled' | 'teardown' = 'serving'
+  #hasQuit = false
   /** Why the kid drains, for its detached connections. */
   #reason = 'drain'
   #hasRawConnections = false
@@ -80,7 +86,8 @@ export class DrainSequence {
     this.#kid = kid
     this.#clock = new DrainClock(kid.startupInfo.settings, () => this.#hasShutdownCode)
     this.#connections = new DrainingConnections(kid, () => this.#clock.isExitUrgent)
-    this.#reporter = new DrainReporter(kid, this.#clock, () => this.#isTearingDown)
+    this.#webSockets = new DrainingWebSockets(this.#connections, this.#clock)
+    this.#reporter = new DrainReporter(kid, this.#clock, () => this.#hasQuit)
     this.shutdownSignal = new ShutdownSignal(kid, () => this.pollNow())
   }
 
@@ -168,6 +175,7 @@ export class DrainSequence {
   /** A quick stop: drops all connections, and skips every step but teardown. */
   quit(): void {
     const { connections, detached } = this.#kid
+    this.#hasQuit = true
     if (!this.hasStarted) this.#stopAccepting('quit')
     // Some detached connections may not have been asked to close yet.
     detached.terminateAll('quit', 0)
@@ -181,6 +189,7 @@ export class DrainSequence {
   onExit(): void {
     if (!this.hasStarted) return
     this.#connections.completeFlushed()
+    this.#reporter.logUnfinishedWork('finish requests', this.#webSockets.describeCutOutput())
     this.#reporter.logResponsesLeftToKernel()
   }
 
@@ -192,6 +201,11 @@ export class DrainSequence {
   /** A response has ended, possibly between two polls. */
   onResponse(): void {
     this.#clock.recordResponse()
+  }
+
+  /** Another kid's message may start work, as a response does. */
+  onPrimaryMessage(): void {
+    if (this.#phase === 'draining' && !this.#clock.isPast('primaryDeadline')) this.onResponse()
   }
 
   /** The last connection has closed. In a drain it may have been idle, so that does not count. */
@@ -228,7 +242,10 @@ export class DrainSequence {
   async #runSteps(): Promise<void> {
     const kid = this.#kid
     await this.#finishRequests()
-    if (this.#isAppHandlingShutdown) await this.#waitForWork()
+    if (this.#isAppHandlingShutdown) {
+      await this.#waitForPeers()
+      await this.#waitForWork()
+    }
     if (kid.isInClusterUnit) await this.#waitForUnit()
     if (!this.#isAppHandlingShutdown) await this.#closeStreamsAndFinishWork()
     // A quick stop has destroyed the connections, which must not look like the end of a step.
@@ -278,6 +295,22 @@ export class DrainSequence {
     return isRaw && this.#clock.isPast('rawDeadline')
   }
 
+  /** Delays the signal for other kids and for WebSockets, because a listener may end the process. */
+  async #waitForPeers(): Promise<void> {
+    const isCatchingUp = () =>
+      !this.#clock.isPast('catchUpDeadline') && !this.#webSockets.haveCaughtUp()
+    while (isCatchingUp() || (await this.#isNeededAsPrimary())) {
+      await this.#sleepUntilNextPoll()
+      this.#onPoll()
+    }
+  }
+
+  /** Libraries such as log4js write only in the primary, so that is the last kid to exit. */
+  async #isNeededAsPrimary(): Promise<boolean> {
+    if (this.#clock.isPast('primaryDeadline')) return false
+    return (await this.#kid.service?.isNeededAsPrimary?.()) === true
+  }
+
   /** Delays the signal for the work that follows responses, such as mail and webhooks. */
   async #waitForWork(): Promise<void> {
     // A job has no responses. It is signalled at once, and finishes its work itself.
@@ -312,9 +345,12 @@ export class DrainSequence {
   async #closeStreamsAndFinishWork(): Promise<void> {
     const { detached, runsApp } = this.#kid
     let work: PendingItem[]
+    let lateWorkDeadline = Number.NEGATIVE_INFINITY
     for (;;) {
-      // Closing a connection may start more work, so only a poll after the last one counts.
-      const wasOpen = this.#hasConnections
+      // A close or a message may start more work, so only a poll after the last one counts.
+      const isNeeded = await this.#isNeededAsPrimary()
+      const wasOpen = this.#hasConnections || isNeeded
+      if (wasOpen) lateWorkDeadline = performance.now() + backgroundGraceMs
       const hadWebSockets = detached.count > 0
       work = await this.#pollPendingWork('timersDeadline')
       if (hadWebSockets) this.#clock.recordClient()
@@ -324,19 +360,29 @@ export class DrainSequence {
       const streams = isWorking
         ? []
         : this.#connections.listStreams(this.#clock.isPast('longPollsDeadline'))
-      this.#streamCloser.closeDueConnections(
-        runsApp ? [...detached.allConnections, ...streams] : streams,
-        this.#clock.closeSpreadMs,
-      )
-      if (this.#appWork === undefined && this.#hasConnections) await this.#sleepUntilNextPoll()
+      const webSockets = runsApp ? this.#webSockets.listClosables(this.deadlines.flushDeadline) : []
+      this.#streamCloser.closeDueConnections([...webSockets, ...streams], this.#clock.closeSpreadMs)
+      if (this.#appWork === undefined && (this.#hasConnections || isNeeded))
+        await this.#sleepUntilNextPoll()
     }
     const { timersDeadline, signalDeadline } = this.deadlines
+    if (work.length > 0 && lateWorkDeadline > signalDeadline)
+      work = await this.#finishLateWork(lateWorkDeadline)
     this.#reporter.logUnfinishedWork(
       'wait for work',
       work,
       timersDeadline < signalDeadline && !work.some(canFinishInTime),
     )
     this.#reporter.logBackgroundWork(work.filter(({ isBackground }) => isBackground))
+  }
+
+  /** Such as the save in the `close` listener of a connection that was cut. Returns what is left. */
+  async #finishLateWork(deadline: number): Promise<PendingItem[]> {
+    const hasTime = () => performance.now() < deadline && !this.#clock.isPast('exitDeadline')
+    let work: PendingItem[]
+    do work = await this.#pollPendingWork('exitDeadline')
+    while (work.some(isAwaitedWork) && hasTime())
+    return work
   }
 
   /** Shuts down the app behind an HTTP handler. Teardown must run even if that never ends. */
@@ -435,9 +481,12 @@ export class DrainSequence {
     )
     this.#recordActivity()
     if (now >= this.#closeStreamsAt) {
-      const endless = this.#connections.listEndless(
-        !(this.#hasStreamWork && this.#isWatchingStreams),
-      )
+      const { catchUpDeadline } = this.deadlines
+      const flushDeadline = Math.min(catchUpDeadline, this.#closeStreamsAt + signalledFlushMs)
+      const endless = [
+        ...this.#webSockets.listClosables(flushDeadline),
+        ...this.#connections.listEndless(!(this.#hasStreamWork && this.#isWatchingStreams)),
+      ]
       this.#streamCloser.closeDueConnections(endless, this.#clock.closeSpreadMs)
     }
     if (this.#cleanupDeadline === undefined && this.#clock.isPast('closeDeadline'))
@@ -545,7 +594,8 @@ export class DrainSequence {
 
   /** A handler may never finish with a connection that was cut, so that counts only for a while. */
   get #hasConnections(): boolean {
-    return this.#connections.count > 0 && performance.now() < (this.#cleanupDeadline ?? Infinity)
+    const count = this.#connections.count + this.#webSockets.lingeringCount
+    return count > 0 && performance.now() < (this.#cleanupDeadline ?? Infinity)
   }
 
   /** Logs what the app's listener has neither finished nor cancelled. */

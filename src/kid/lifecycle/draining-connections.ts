@@ -1,12 +1,15 @@
 /** Sorts a kid's connections by what its drain may do with them. */
 
 import { readTcpOutput } from '../../system/tcp-info.js'
+import type { ServedConnection } from '../runtime/contract.js'
 import type { Connection } from '../runtime/loop/connection.js'
 import type { Connections } from '../runtime/loop/connections.js'
 import type { DetachedConnections } from '../runtime/loop/detached.js'
 import { idleAfterMs } from '../runtime/loop/idle-connections.js'
 import type { Closable } from './stream-closer.js'
 import { describePendingCount, type PendingItem } from './unfinished-work.js'
+
+const relayQuietMs = 1_000
 
 export interface ConnectionHolder {
   readonly connections: Connections
@@ -78,6 +81,19 @@ export class DrainingConnections {
     return performance.now() - quietMs
   }
 
+  /** The detached connections, and the WebSockets that this kid relays. */
+  get webSockets(): ServedConnection[] {
+    const relayed = this.#open.filter((each) => this.#isRelayedWebSocket(each))
+    return [...this.#kid.detached.allConnections, ...toServed(relayed)]
+  }
+
+  /** The relayed WebSockets with recent traffic, whose owner may hold the rest of a message. */
+  get busyRelays(): Set<ServedConnection> {
+    const isBusy = (each: Connection) =>
+      this.#isRelayedWebSocket(each) && this.#measureQuietMs(each) < relayQuietMs
+    return new Set(toServed(this.#open.filter(isBusy)))
+  }
+
   listStreams(withLongPolls: boolean): Closable[] {
     const isLongPoll = (each: Connection) =>
       this.#kid.connections.sessionStreamOf(each) === 'long poll'
@@ -91,16 +107,13 @@ export class DrainingConnections {
     return this.#open.some((each) => this.#isEventResponse(each))
   }
 
-  /** The streams and WebSockets, for which an app's `server.close()` would wait forever. */
+  /** The streams, for which an app's `server.close()` would wait forever. */
   listEndless(withEventResponses: boolean): Closable[] {
     const isIdleUpgrade = (each: Connection) =>
       each.activity !== undefined && each.activity.responseKind() === undefined && this.isIdle(each)
     const isEndless = (each: Connection) =>
       this.#isEventResponse(each) ? withEventResponses : this.isStream(each) || isIdleUpgrade(each)
-    return [
-      ...this.#kid.detached.allConnections,
-      ...this.#toClosables(this.#open.filter(isEndless)),
-    ]
+    return this.#toClosables(this.#open.filter(isEndless))
   }
 
   /** The responses that clients wait for. Those of server-sent events reconnect. */
@@ -147,10 +160,17 @@ export class DrainingConnections {
     return this.#open.filter(({ activity }) => activity?.isIdleKeepAlive !== true)
   }
 
-  /** A handler's work is not tracked otherwise, so its connections still wait for that work. */
+  /**
+   * Omits `webSockets`. A handler's work is not tracked otherwise, so its connections still wait
+   * for that work.
+   */
   #toClosables(connections: Connection[]): Closable[] {
-    if (this.#kid.runsApp) return connections
-    return connections.flatMap(({ servedConnection }) => servedConnection ?? [])
+    if (this.#kid.runsApp) return connections.filter((each) => !this.#isRelayedWebSocket(each))
+    return toServed(connections)
+  }
+
+  #isRelayedWebSocket(connection: Connection): boolean {
+    return this.#kid.runsApp && this.#kid.connections.sessionStreamOf(connection) === 'upgrade'
   }
 
   #isEventResponse(connection: Connection): boolean {
@@ -176,6 +196,10 @@ export class DrainingConnections {
     this.#lastTraffic.set(connection, { byteCount, at: performance.now() })
     return 0
   }
+}
+
+function toServed(connections: Connection[]): ServedConnection[] {
+  return connections.flatMap(({ servedConnection }) => servedConnection ?? [])
 }
 
 /** After a close, the next byte from the client would make the kernel discard that output. */

@@ -68,6 +68,8 @@ export interface KidService {
   readonly pendingWork?: (isSignalled: boolean) => AppWork | undefined
   /** Whether the app has work that the drain of a surplus kid could cut. */
   readonly isWorking?: (() => Promise<boolean>) | undefined
+  /** Whether other kids would still send messages to this one, as their primary. */
+  readonly isNeededAsPrimary?: (() => Promise<boolean>) | undefined
   /** Shuts down the app, after its last connection and before `teardown`. */
   readonly end?: (() => Promise<void>) | undefined
 }

@@ -23,6 +23,8 @@ export const toKidTypePrefix = 'preforkd.to '
  * primary, and false for broadcasts.
  */
 export const subscribeMessageType = 'preforkd.listens'
+/** A draining primary's question whether other kids would still send their messages to it. */
+export const isNeededMessageType = 'preforkd.needed'
 /** A primary's request to replace a kid. The data is that kid's number. */
 export const replaceKidMessageType = 'preforkd.dismiss'
 /**

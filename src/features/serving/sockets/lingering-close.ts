@@ -6,6 +6,7 @@
 import type { Server } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { ArraySet } from '../../../kid/runtime/handler/array-set.js'
+import { kidTimerMark } from '../../../kid/runtime/loop/kid-io.js'
 import type { ConnectionSocket } from './connection-socket.js'
 
 /**
@@ -43,7 +44,7 @@ export class LingeringSockets {
   add(socket: ConnectionSocket): void {
     this.#restartTimeout(socket, performance.now())
     if (this.#sockets.size > MAX_LINGERING_SOCKETS) this.#closeSocket(this.#chooseExcess(socket))
-    this.#expiryTimer ??= setTimeout(() => this.#closeExpiredSockets(), LINGER_TIMEOUT_MS)
+    this.#expiryTimer ??= this.#startTimer(LINGER_TIMEOUT_MS)
   }
 
   /** Call this when the socket has closed. */
@@ -74,12 +75,16 @@ export class LingeringSockets {
     return this.#sockets.first as ConnectionSocket
   }
 
+  #startTimer(delayMs: number): NodeJS.Timeout {
+    return setTimeout<[symbol]>(() => this.#closeExpiredSockets(), delayMs, kidTimerMark)
+  }
+
   #closeExpiredSockets(): void {
     this.#expiryTimer = undefined
     const now = performance.now()
     for (let socket = this.#sockets.first; socket !== undefined; socket = this.#sockets.first) {
       if (socket.lingersUntil > now) {
-        this.#expiryTimer = setTimeout(() => this.#closeExpiredSockets(), socket.lingersUntil - now)
+        this.#expiryTimer = this.#startTimer(socket.lingersUntil - now)
         return
       }
       if (socket.owner?.isDelivering?.()) this.#restartTimeout(socket, now)

@@ -73,18 +73,30 @@ interface StreamHandle {
   readonly writeQueueSize?: number
 }
 
+function streamHandleOf(socket: Socket): StreamHandle {
+  const handle = (socket as { _handle?: StreamHandle | null })._handle
+  return handle?._parent ?? handle ?? {}
+}
+
+/** Includes the output of a TLS socket with which the app has wrapped this one. */
+export function hasBufferedOutput(socket: Socket): boolean {
+  const { writeQueueSize = 0 } = streamHandleOf(socket)
+  return !socket.destroyed && socket.writableLength + writeQueueSize > 0
+}
+
 /** Follows a socket. Input that is being discarded (`mayDrop`) does not count as consumed. */
 export function trackSocketProgress(
   fd: number,
   socket: Socket & { readonly mayDrop?: number | undefined },
+  { countsInput = true } = {},
 ): TransferProgress {
   return new TransferProgress(fd, () => {
     // `writableLength` does not change until a whole write is done, however large it is.
-    const handle = (socket as { _handle?: StreamHandle | null })._handle
-    const { bytesWritten = 0, writeQueueSize = 0 } = handle?._parent ?? handle ?? {}
+    const { bytesWritten = 0, writeQueueSize = 0 } = streamHandleOf(socket)
+    const isConsuming = countsInput && socket.mayDrop === undefined
     return {
       flushed: bytesWritten - writeQueueSize,
-      consumed: socket.mayDrop === undefined ? socket.bytesRead - socket.readableLength : 0,
+      consumed: isConsuming ? socket.bytesRead - socket.readableLength : 0,
     }
   })
 }

@@ -40,7 +40,25 @@ const rows: [title: string, facts: Partial<DrainInputs>, workTimersPollsRawStall
 ]
 for (const [title, facts, expected] of rows) {
   test(`computeDrainDeadlines: ${title}`, async (t) => {
-    t.strictSame(Object.values(computeDrainDeadlines({ ...reload, ...facts })), expected)
+    const deadlines = Object.values(computeDrainDeadlines({ ...reload, ...facts }))
+    t.strictSame(deadlines.slice(0, expected.length), expected)
+  })
+}
+
+// biome-ignore format: one per line
+const waitRows: [title: string, facts: Partial<DrainInputs>, flushCatchUpPrimary: number[]][] = [
+  ['a reload', {}, [15_000, 15_000, 15_000]],
+  ['a reload without shutdown code', { hasShutdownCode: false }, [15_000, 15_000, 29_500]],
+  ['a stop', { isExitUrgent: true }, [15_000, 5_000, 5_000]],
+  ['a stop without shutdown code', { isExitUrgent: true, hasShutdownCode: false }, [15_000, 5_000, 29_500]],
+  ['a stop in a container', { isExitUrgent: true, killDeadline: 9_000, timeoutMs: 9_000 }, [4_500, 4_500, 4_500]],
+  ['a reload that new clients wait for', { isExitUrgent: true, isBlockingClients: true }, [0, 0, 5_000]],
+]
+for (const [title, facts, expected] of waitRows) {
+  test(`computeDrainDeadlines: the waits for WebSockets and other kids in ${title}`, async (t) => {
+    const deadlines = computeDrainDeadlines({ ...reload, ...facts })
+    const { flushDeadline, catchUpDeadline, primaryDeadline } = deadlines
+    t.strictSame([flushDeadline, catchUpDeadline, primaryDeadline], expected)
   })
 }
 

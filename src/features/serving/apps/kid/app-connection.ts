@@ -8,12 +8,19 @@ import { canPark } from '../../../../kid/runtime/close-reason.js'
 import { type Slot, slotOf, Work } from '../../../../kid/runtime/contract.js'
 import {
   hasNoRecentTraffic,
+  idleAfterMs,
   isIdleConnection,
 } from '../../../../kid/runtime/loop/idle-connections.js'
-import type { PeerState } from '../../../../system/descriptors.js'
-import { readTcpIdleTimes } from '../../../../system/tcp-info.js'
+import { type PeerState, tryDuplicate } from '../../../../system/descriptors.js'
+import { hasUnsentOutput, readTcpIdleTimes } from '../../../../system/tcp-info.js'
+import { closeWithLingering } from '../../sockets/close-descriptor.js'
 import { bindPush } from '../../sockets/push-context.js'
 import { SocketConnection } from '../../sockets/socket-connection.js'
+import {
+  hasBufferedOutput,
+  type TransferProgress,
+  trackSocketProgress,
+} from '../../sockets/transfer-progress.js'
 
 /** How long data on a parked connection waits for a slot. Checked at each tick. */
 const maxResumeWaitMs = 1_000
@@ -41,6 +48,7 @@ export class AppConnection extends SocketConnection {
   #isPeerGone = false
   /** The app has ended its side and still reads, but the transfer has stalled. */
   #hasStalledAfterEnd = false
+  #outputProgress: TransferProgress | undefined
 
   override get belongsToApp(): boolean {
     return true
@@ -63,6 +71,30 @@ export class AppConnection extends SocketConnection {
     const wasOnlyWritten = this.#isPeerGone && this.socket.bytesWritten > 0
     if (wasOnlyWritten && slotOf(this.kid)?.parking.isPastStallDeadline) return true
     return performance.now() - since >= leakTimeoutMs
+  }
+
+  get hasBufferedOutput(): boolean {
+    return hasBufferedOutput(this.socket)
+  }
+
+  get outputStallMs(): number | undefined {
+    const { fd, socket } = this
+    if (socket.destroyed || !(this.hasBufferedOutput || hasUnsentOutput(fd))) return undefined
+    // A client that reads nothing may still send heartbeats.
+    this.#outputProgress ??= trackSocketProgress(fd, socket, { countsInput: false })
+    return this.#outputProgress.idleMs(performance.now())
+  }
+
+  /** A copy of the descriptor lingers, or the client's next heartbeat would cause an RST. */
+  destroyAndLinger(onClosed: () => void): void {
+    const { fd, socket } = this
+    // An RST also destroys what the client's kernel has acknowledged, but its app has not read.
+    const mayBeUnread =
+      !socket.destroyed && (this.isOutputHeld || readTcpIdleTimes(fd).msSinceSent < idleAfterMs)
+    const copy = mayBeUnread ? tryDuplicate(fd) : -1
+    this.destroy()
+    if (copy < 0) onClosed()
+    else closeWithLingering(copy, this.kid, onClosed)
   }
 
   /** Lets the connection release its slot while it is idle. */

@@ -16,6 +16,7 @@ import {
   type ClusterMemberEvent,
   type ClusterMemberRole,
   fromKidTypePrefix,
+  isNeededMessageType,
   memberEventType,
   replaceKidMessageType,
   subscribeMessageType,
@@ -36,6 +37,8 @@ interface ClusterEvents {
   onReady(): void
   /** The app has disconnected from the cluster. */
   onDisconnect(): void
+  /** Another kid's message is about to reach the listeners of this primary. */
+  onPrimaryMessage?(): void
 }
 
 /** How many messages are buffered until the app adds a listener. */
@@ -85,12 +88,22 @@ export class EmulatedCluster {
     Reflect.deleteProperty(cluster, 'worker')
   }
 
+  /**
+   * Whether the listeners of this primary would miss messages if it exited now. The answer shares
+   * the channel with the messages, so it arrives after the last one.
+   */
+  async isNeededAsPrimary(): Promise<boolean> {
+    if (this.#hasForked || !this.#subscriptions.has(true)) return false
+    return (await this.#role.channel?.ask(isNeededMessageType).catch(() => false)) === true
+  }
+
   #onMessage(type: string, data: unknown): void {
     if (this.#hasForked) return
     if (type === memberEventType) this.#members?.handleMemberEvent(data as ClusterMemberEvent)
     else if (type.startsWith(toKidTypePrefix)) this.#emitMessage(data)
     else if (type.startsWith(fromKidTypePrefix)) {
       const senderId = Number(type.slice(fromKidTypePrefix.length))
+      if (this.#subscriptions.has(true)) this.#events.onPrimaryMessage?.()
       this.#members?.receiveMessage(senderId, data)
       // pm2's 'ready' is emitted only on the primary's `cluster` object.
       if (senderId !== this.#role.id && data !== 'ready') this.#emitMessage(data)

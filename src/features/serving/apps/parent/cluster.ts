@@ -19,6 +19,7 @@ import {
   type ClusterMemberRole,
   clusterRoleEnvName,
   fromKidTypePrefix,
+  isNeededMessageType,
   memberEventType,
   replaceKidMessageType,
   subscribeMessageType,
@@ -90,6 +91,7 @@ export class ClusterRelay implements ParentFeature {
       if (asPrimary !== true) this.#subscribedKids.add(kid)
       else if (this.#findKid(kid)?.isPrimary) this.#primarySubscribers.add(kid)
     })
+    channel.answer(isNeededMessageType, () => this.#isNeededAsPrimary(kid))
     channel.answer(ticketKeysMessageType, (data) => {
       return this.#ticketKeys.resolveSharedKey(this.#findKid(kid)?.generation ?? 0, data)
     })
@@ -101,6 +103,17 @@ export class ClusterRelay implements ParentFeature {
         this.#server.parent?.dispatch({ type: 'recycle', kid: Number(other) })
       }
     })
+  }
+
+  /**
+   * A draining primary stays for the kids that drain too, and for all until its successor is up. A
+   * kid counts until its channel has closed, because that may still hold messages after its exit.
+   */
+  #isNeededAsPrimary(primary: number): boolean {
+    const stages = [...this.#channels.keys()]
+      .filter((kid) => kid !== primary && this.#primaryFor(kid)?.number === primary)
+      .map((kid) => this.#findKid(kid)?.stage)
+    return stages.some((stage) => stage !== 'pending') && stages.some((stage) => stage !== 'up')
   }
 
   /** Relays a cluster message to its subscribers, if any. Returns false for any other frame. */

@@ -13,6 +13,8 @@ import type { Connection } from '../../../../kid/runtime/loop/connection.js'
 export interface SessionRequest {
   /** Whether it is a long poll, which ends by itself. */
   readonly isLongPoll: boolean
+  /** Whether it is a WebSocket that this kid relays. */
+  readonly isRelayedUpgrade?: boolean
   /** Whether it only waits for events: a long poll, an event stream or a relayed WebSocket. */
   isStream: boolean
   /** Whether it holds or awaits a slot. */
@@ -39,6 +41,7 @@ export class SessionDrain {
     kid.connections.hasSessionRequest = (connection) => this.#requestsBySlot.has(connection)
     kid.connections.sessionStreamOf = (connection) => {
       if (!this.#isClosed || !this.#hasOnlyStreams(connection)) return undefined
+      if ([...this.#requestsOf(connection)].some((each) => each.isRelayedUpgrade)) return 'upgrade'
       return this.#hasOnlyMatchingRequests(connection, (each) => !each.isLongPoll)
         ? 'stream'
         : 'long poll'

@@ -319,6 +319,7 @@ export class SessionRouter implements RequestRouter {
   #trackRequest({ source, head }: SessionRoute, closer: EventEmitter, isRelayed: boolean) {
     const exchange: SessionRequest = {
       isLongPoll: isEngineIo(head) && head.headers.upgrade === undefined,
+      isRelayedUpgrade: closer === source.socket,
       isStream: false,
       hasSlot: !isRelayed,
       graceMs: 0,

@@ -146,7 +146,7 @@ test('sticky router: a draining kid classifies what it relays as long polls and 
   other.kid.drain.deadlines.signalDeadline = 0
   other.pollDrain()
   const { openConnections: sockets, sessionStreamOf } = other.kid.connections
-  t.strictSame([...sockets].map(sessionStreamOf), ['long poll', 'stream', 'stream', undefined])
+  t.strictSame([...sockets].map(sessionStreamOf), ['long poll', 'stream', 'upgrade', undefined])
 })
 
 test('sticky router: sessions count as in use for 5 minutes, or while a WebSocket is relayed', async (t) => {

@@ -37,7 +37,7 @@ function createCluster() {
   /** Returns the recipients, or false if the message is left to the ordinary broadcast. */
   const send = (kid: number, data: unknown, type = `${types.fromKidTypePrefix}${kid}`) =>
     messages.relayFrame(kid, { type, data } as Frame) && recipients.splice(0)
-  return { server, relay, connect, ask, send, notifications }
+  return { server, relay, channels, connect, ask, send, notifications }
 }
 
 test('cluster relay: process.send reaches only the kids that have a message listener', async (t) => {
@@ -51,6 +51,26 @@ test('cluster relay: process.send reaches only the kids that have a message list
   t.strictSame(send(3, 'ready'), [1], "only the primary gets 'ready'")
   for (const kid of [1, 2]) relay.onKidExit(kid, { code: 0, signal: null })
   t.strictSame(send(3, 'a'), [])
+})
+
+test('cluster relay: a primary is needed while another kid drains, or its successor starts', async (t) => {
+  for (const [stages, expected] of [
+    [[], false],
+    [['up', 'up'], false],
+    [['up', 'leaving'], true],
+    [['killed'], true],
+    [['up', 'pending'], true],
+    [['pending'], false],
+  ] as const) {
+    const { server, channels, ask } = createCluster()
+    for (const [index, kid] of [2, 3].entries()) {
+      const stage = stages[index]
+      if (stage === undefined) channels.delete(kid)
+      else Object.assign(server.parent.state.kids.get(kid) ?? {}, { stage })
+    }
+    const answers = [1, 2].map((kid) => ask(kid, types.isNeededMessageType, undefined))
+    t.strictSame(answers, [expected, false], `the other kids: ${stages}`)
+  }
 })
 
 test('cluster relay: only the primary can send to a specific kid, and only in its own generation', async (t) => {

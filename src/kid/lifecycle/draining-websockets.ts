@@ -1,0 +1,72 @@
+/** Closes a draining kid's WebSockets, without losing what was written to them. */
+
+import type { ServedConnection } from '../runtime/contract.js'
+import { idleAfterMs } from '../runtime/loop/idle-connections.js'
+import type { DrainClock } from './drain-clock.js'
+import type { DrainingConnections } from './draining-connections.js'
+import type { Closable } from './stream-closer.js'
+import { describePendingCount, type PendingItem } from './unfinished-work.js'
+
+export class DrainingWebSockets {
+  /** How many are closed for the app, while the kernel still delivers their output. */
+  lingeringCount = 0
+  readonly #connections: DrainingConnections
+  readonly #clock: DrainClock
+  /** `StreamCloser` needs the same object at each poll. */
+  readonly #closables = new WeakMap<ServedConnection, Closable>()
+  /** Once is enough, because many live feeds are never up to date at the same time. */
+  readonly #caughtUp = new WeakSet<ServedConnection>()
+  #cutCount = 0
+
+  constructor(connections: DrainingConnections, clock: DrainClock) {
+    this.#connections = connections
+    this.#clock = clock
+  }
+
+  /** Whether each client has stalled, or had no unsent output at this call or an earlier one. */
+  haveCaughtUp(): boolean {
+    let isAnyReading = false
+    for (const connection of this.#connections.webSockets) {
+      const stallMs = this.#caughtUp.has(connection) ? undefined : connection.outputStallMs
+      if (stallMs === undefined) this.#caughtUp.add(connection)
+      else if (stallMs < idleAfterMs) isAnyReading = true
+    }
+    return !isAnyReading
+  }
+
+  /** Until `flushDeadline`, omits those whose output a close would cut. */
+  listClosables(flushDeadline: number): Closable[] {
+    const hasTime = performance.now() < flushDeadline
+    const maxStallMs = this.#clock.isPast('stallDeadline') ? idleAfterMs : Infinity
+    const { webSockets, busyRelays } = this.#connections
+    const isFlushing = (each: ServedConnection) =>
+      each.hasBufferedOutput ? (each.outputStallMs ?? 0) < maxStallMs : busyRelays.has(each)
+    return webSockets
+      .filter((each) => !(hasTime && isFlushing(each)))
+      .map((each) => this.#toClosable(each))
+  }
+
+  /** For the exit, which also cuts the output of those that are still open. */
+  describeCutOutput(): PendingItem[] {
+    const open = this.#connections.webSockets.filter((each) => each.hasBufferedOutput)
+    const count = this.#cutCount + open.length
+    return describePendingCount(count, "a WebSocket's output", "WebSockets' output")
+  }
+
+  #toClosable(connection: ServedConnection): Closable {
+    const closable = this.#closables.get(connection) ?? { destroy: () => this.#close(connection) }
+    this.#closables.set(connection, closable)
+    return closable
+  }
+
+  #close(connection: ServedConnection): void {
+    if (connection.hasBufferedOutput) this.#cutCount++
+    // A client that never closes, such as a sleeping phone, must not keep all others waiting.
+    if (this.#clock.isBlockingClients || connection.destroyAndLinger === undefined)
+      connection.destroy()
+    else {
+      this.lingeringCount++
+      connection.destroyAndLinger(() => this.lingeringCount--)
+    }
+  }
+}
