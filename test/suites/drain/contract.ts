@@ -11,7 +11,8 @@
  * In every cell the app's shutdown code runs to its end, and the parent kills no kid. The apps are
  * in test/support/fixtures/drain. Only an app's pending work is tracked, so those rows have no
  * handler. A token stream is an event stream that relays a slow response of another server. A long
- * debounce takes 14 s. An awaited one has a cron job's delay, and sets `waitForWork`.
+ * debounce takes 14 s. An awaited one has a cron job's delay, and sets `waitForWork`. A large
+ * message is one of the package ws, whose client sends heartbeats, and reads only 2 s into a drain.
  */
 
 const table = `
@@ -31,6 +32,8 @@ token stream       | handler     | done   | done 9             | done 9         
 WebSocket          | listener    | open   | ends 1             | ends 1             | ends 1             | ends 1
 WebSocket          | no listener | open   | ends 1             | ends 1             | ends 1             | ends 1
 WebSocket          | handler     | open   | ends 1             | ends 1             | ends 1             | ends 1
+large message      | listener    | done   | done 3             | done 3             | cut 1 warns        | done 3
+large message      | no listener | done   | done 3             | done 3             | cut 1 warns        | done 3
 idle connection    | listener    | open   | ends 6             | ends 6             | ends 6             | ends 6
 idle connection    | no listener | open   | ends timeout warns | ends timeout warns | ends 5             | ends 5
 idle connection    | handler     | open   | ends timeout warns | ends timeout warns | ends timeout warns | ends timeout warns
@@ -71,6 +74,9 @@ idle thread        | listener    | ends   | ends 3             | ends 3         
 idle thread        | no listener | ends   | ends 3             | ends 3             | ends 3             | ends 3
 busy thread        | listener    | done   | done 1             | done 1             | done 1             | done 1
 busy thread        | no listener | done   | done 1             | done 1             | done 1             | done 1
+idle pool          | no listener | ends   | ends 1             | ends 1             | ends 1             | ends 1
+pool task          | listener    | done   | done 2             | done 2             | done 2             | done 2
+pool task          | no listener | done   | done 2             | done 2             | done 2             | done 2
 `
 
 export type Serves = 'listener' | 'no listener' | 'handler'

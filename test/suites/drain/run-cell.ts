@@ -3,6 +3,7 @@
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import { type AddressInfo, connect, type Socket } from 'node:net'
+import { WebSocket } from 'ws'
 import { isAlive, letTimePass, waitUntil, withTimeout } from '../../support/harness/processes.js'
 import { fixture, TestProcess } from '../../support/harness/test-process.js'
 import { unexpectedWarnings } from '../../support/harness/unexpected-warnings.js'
@@ -27,6 +28,9 @@ const maxConnections = 4
 const shrinkWatchMs = 12_000
 /** A supervisor of plain `node` kills it after this long. */
 const nodeKillMs = 30_000
+
+/** Of each chunk or message, whose end shows whether it is complete. */
+const maxKeptBytes = 65_536
 
 const flagsByCause: Record<Cause, string> = {
   shrink: '--start-kids 1 --min-spare 0 --idle-timeout 2s',
@@ -79,8 +83,10 @@ async function runCell(cell: Cell, command: Command, onStarted: () => void): Pro
       : server.address()
     const open = () => connect(address).on('error', () => {})
     let received = ''
-    client = open().on('data', (data) => (received += data))
-    actAsClient(row, client)
+    const onData = (data: Buffer) => (received += data.subarray(-maxKeptBytes))
+    client = open()
+    const webSocket = row === 'large message' ? openPausedWebSocket(client, onData) : undefined
+    if (webSocket === undefined) actAsClient(row, client.on('data', onData))
     await server.waitForOutput('holding ')
     const kid = Number(printed('holding (\\d+)')?.[1])
     onStarted()
@@ -88,6 +94,7 @@ async function runCell(cell: Cell, command: Command, onStarted: () => void): Pro
     let wasLeftOpen = false
     let hasStayed = false
     if (cause === 'shrink') {
+      webSocket?.resume()
       await letTimePass(shrinkWatchMs)
       wasLeftOpen = !client.destroyed
       client.destroy()
@@ -104,6 +111,9 @@ async function runCell(cell: Cell, command: Command, onStarted: () => void): Pro
     } else server.signal(cause === 'stop' ? 'SIGTERM' : 'SIGHUP')
     if (cause === 'recycle' || cause === 'reload') await server.logged(/^kid \d+ leaves/)
     const startedAt = performance.now()
+    // A single reload does not wait for the client, which must not get ahead of a slow kid.
+    if (webSocket && cause !== 'single reload')
+      void letTimePass(2_000).then(() => webSocket.resume())
     if (isNode) killTimer = setTimeout(() => server.killAll(), nodeKillMs)
     await waitUntil(() => !isAlive(kid), 'the kid to exit', 60_000)
     const waitSeconds = (performance.now() - startedAt) / 1_000
@@ -112,6 +122,7 @@ async function runCell(cell: Cell, command: Command, onStarted: () => void): Pro
     if (cause !== 'stop' && !hasStayed) server.signal('SIGTERM')
     // A child process of the app may keep the output open.
     await withTimeout(server.ended, 'the server to stop')
+    if (webSocket) await readToEnd(webSocket)
     const isDone = received.includes('done') || printed(`done ${kid}\\b`) !== null
     const isEndless = cell.result !== 'done' && cell.result !== 'cut'
     const endlessResult = hasStayed ? 'stays' : wasLeftOpen ? 'open' : 'ends'
@@ -170,6 +181,24 @@ function startServer(
     UPSTREAM: upstream ? `http://127.0.0.1:${(upstream.address() as AddressInfo).port}` : '',
   }
   return new TestProcess([process.execPath, ...command, ...flags, ...target], { env })
+}
+
+function openPausedWebSocket(socket: Socket, onMessage: (data: Buffer) => void): WebSocket {
+  const webSocket = new WebSocket('ws://localhost', { createConnection: () => socket })
+  const interval = setInterval(
+    () => webSocket.readyState === WebSocket.OPEN && webSocket.send('heartbeat'),
+    20,
+  )
+  return webSocket
+    .on('open', () => webSocket.pause())
+    .on('message', onMessage)
+    .on('error', () => {})
+    .on('close', () => clearInterval(interval))
+}
+
+async function readToEnd(webSocket: WebSocket): Promise<void> {
+  webSocket.resume()
+  await waitUntil(() => webSocket.readyState === WebSocket.CLOSED, 'the WebSocket to close')
 }
 
 /** No client hangs up by itself. */

@@ -13,6 +13,7 @@ import fc from 'fast-check'
 import { packageFolder } from '../../../src/common/package.js'
 import { parseEnvText } from '../../../src/parent/kids/spawn/env-syntax.js'
 import { installManifest } from '../programs/folder.js'
+import { createDrainScenarios } from './drains.js'
 import { createMonitoringScenarios } from './monitoring.js'
 
 const readProjectFile = (path: string): string => readFileSync(join(packageFolder(), path), 'utf8')
@@ -175,6 +176,7 @@ const scenarios: Record<string, () => unknown> = {
   'two copies of cls-hooked': () => checkContextLibraries('cls-hooked-stores.cjs'),
   AsyncHooksContextManager: () => checkContextLibraries('opentelemetry-stores.cjs'),
   ...createMonitoringScenarios(folder, readCodeBlock('docs/monitoring.md', 'file: telemetry.mjs')),
+  ...createDrainScenarios(folder),
   c8: checkCoverage,
   esbuild: () => checkBundler('esbuild'),
   webpack: () => checkBundler('webpack'),
