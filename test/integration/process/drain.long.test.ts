@@ -202,7 +202,7 @@ withServer(
 
 withServer(
   'single reload: the warning for an abandoned timer names waitForWork',
-  app('exits', { reloadStep: 0, waitForWork: '300ms', logs: [/must end/] }),
+  app('exits', { reloadStep: 0, waitForWork: '300ms', logs: [/unfinished background work/] }),
   async (t, served) => {
     await fetchBody(served, '/work')
     await served.server.reload()
