@@ -88,7 +88,7 @@ test('required ports', async (t) => {
         const site = await startSite(t, both, [...flags, ...upgrades])
         site.deploy('new', migrates)
         const run = site.startCommand(command)
-        // After 10 s, a reload of one copy closes the unserved port, and an upgrade must not.
+        // One copy has no old kids to hold the command back, so give it time to return too early.
         if (flags === single) await run.waitForOutput('--force')
         else await site.run.logged(/^new listens/)
         t.strictSame(site.run.lines(/^reloaded|^upgrade: the new parent is up/), [])

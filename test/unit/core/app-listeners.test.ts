@@ -106,6 +106,19 @@ test('app listeners: a replacement kid gets 10 s longer to listen than its prede
   t.notOk(scenario.listener(1).open)
 })
 
+test('app listeners: an unserved one stays open during an upgrade, for the other parent', async (t) => {
+  const scenario = withListeners([0, 1])
+  scenario.advance(1_000)
+  scenario.dispatch({ type: 'upgrading', on: true })
+  scenario.dispatch({ type: 'listeningChanged', kid: 1, listener: 1, on: false })
+  for (const on of [true, false]) {
+    scenario.dispatch({ type: 'upgrading', on })
+    scenario.advance(60_000)
+    scenario.turn()
+    t.equal(scenario.listener(1).open, on)
+  }
+})
+
 test('app listeners: clients wait while a kid is replaced', async (t) => {
   const scenario = withListeners([0])
   scenario.reap(1)
