@@ -91,7 +91,8 @@ async function visitAll(run: CliRun, port: number, visit: Visit): Promise<void> 
   await Promise.all(clientNames.map((client) => visit(port, client)))
   await run.waitForOutput('context own', clientNames.length * requestsPerClient)
   // Sentry sends its events later.
-  if (MORE_STORES) await run.waitForOutput('context sentry', clientNames.length)
+  if (MORE_STORES?.endsWith('context-stores.cjs'))
+    await run.waitForOutput('context sentry', clientNames.length)
 }
 
 const proxyFlags = ['--proxy-protocol', 'required', '--trusted-proxies', host]
