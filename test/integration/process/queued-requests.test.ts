@@ -69,7 +69,8 @@ test('queued HTTP/1 requests', async (t) => {
     t.equal(await fetchBody(run, '/?last'), 'ok', 'the slot is free again')
     await run.waitForOutput('began /?last;')
     const output = run.stdout + run.stderr
-    t.strictSame(output.match(/saved \w+/g), ['saved 1'])
+    // Node.js 26 joins the chunks of one read.
+    t.match(output.match(/got .*?;/g)?.join(' '), /^(got 1; got \?;|got 1\?3;)$/)
     // As under node: from Node.js 24 on, `enterWith` does not outlast its callback.
     t.match(output, /uncaught as (second|undefined);/)
   })

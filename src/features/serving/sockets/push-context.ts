@@ -15,8 +15,7 @@ export function bindPush(stream: Readable, context: AsyncResource): void {
       try {
         return push.apply(stream, args)
       } catch (error) {
-        // Node's HTTP parser would stop here. Further input would leave a hole in the body.
-        if ('complete' in stream) stream.push = () => false
+        if ('complete' in stream) stopRequestInput(stream)
         // Outside this scope, the error would be reported with the previous user's store and domain.
         process.nextTick(() => {
           throw error
@@ -24,4 +23,13 @@ export function bindPush(stream: Readable, context: AsyncResource): void {
         return true
       }
     })
+}
+
+/**
+ * Node's HTTP parser stops at a listener's exception. Further input would leave a hole in the body,
+ * and a request that looks complete would keep its slot after its client has gone.
+ */
+function stopRequestInput(request: Readable): void {
+  request.push = () => false
+  Object.defineProperty(request, 'complete', { get: () => false, set: () => {} })
 }
