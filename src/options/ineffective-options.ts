@@ -7,16 +7,19 @@ import type { OptionName, Options } from './registry.js'
 
 type Dependency = readonly [name: OptionName, isUnused: boolean, condition: string]
 
+/** `connectionTimeout` comes last: it can kill the kid, and with it the kid's other connections. */
+function recommendConnectionLimit(serves: Options['serves']): string {
+  if (serves.kind === 'app') return 'socket.setTimeout()'
+  if (serves.kind !== 'handler') return 'connectionTimeout'
+  return serves.protocol === 'tcp' ? 'socketTimeout' : 'requestTimeout or sendTimeout'
+}
+
 function listDependencies(options: Options): Dependency[] {
   const { minSpare, maxConnections, maxAge, autoRestart, queueOrder, overload, maxOrders } = options
   const { logFile = '-', logMaxSize, accessLog, accessLogMaxSize, status, serves } = options
-  // `connectionTimeout` can kill the kid, and with it the other connections that it has.
-  const hasSockets =
-    serves.kind === 'app' || (serves.kind === 'handler' && options.blocking !== 'on')
-  const connectionLimit = hasSockets ? 'socket.setTimeout()' : 'connectionTimeout'
   // biome-ignore format: one row a line
   return [
-    ['idleTimeout', minSpare > 0, `unless minSpare is 0: it ends idle kids; to limit a connection, use ${connectionLimit}`],
+    ['idleTimeout', minSpare > 0, `unless minSpare is 0: it ends idle kids; to limit a connection, use ${recommendConnectionLimit(serves)}`],
     ['maxConnectionsJitter', !maxConnections && !maxAge, 'without maxConnections or maxAge'],
     ['restartDelay', autoRestart === 'off', 'with autoRestart "off" or schedule'],
     ['queueOrder', queueOrder !== 'fifo' && (overload === 'abrupt' || maxOrders === 1), 'with overload "abrupt" or maxOrders 1'],

@@ -25,6 +25,17 @@ export const clientOptionDefinitions = {
     consumers: ['kid'],
     excludes: [handlersOnlyConflict],
   },
+  socketTimeout: {
+    kind: durationOrOffKind,
+    default: 'off',
+    description:
+      'Close a connection on which no data has moved in either direction for this long (tcp).',
+    consumers: ['kid'],
+    requiredOptions: {
+      options: { handler: 'any', protocol: ['tcp'] },
+      reason: 'HTTP and SCGI have their own timeouts, and an app sets them on its own server',
+    },
+  },
   headersTimeout: {
     kind: durationOrOffKind,
     default: requestLimits.headersTimeout,

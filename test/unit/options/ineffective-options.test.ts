@@ -45,11 +45,12 @@ test('describeIneffectiveOptions: an option that asks for nothing gets no warnin
   t.strictSame(findNames({ queueOrder: 'fifo', overload: 'abrupt', statusHosts: [] }), [])
 })
 
-test('describeIneffectiveOptions: idleTimeout points to connectionTimeout only without a socket', async (t) => {
+test('describeIneffectiveOptions: idleTimeout points to the timeout that suits what is served', async (t) => {
   for (const [options, advice] of [
     [{ app: 'a.js' }, 'socket.setTimeout()'],
-    [{ handler: 'h.js' }, 'socket.setTimeout()'],
-    [{ handler: 'h.js', blocking: 'on' }, 'connectionTimeout'],
+    [{ handler: 'h.js' }, 'socketTimeout'],
+    [{ handler: 'h.js', protocol: 'http' }, 'requestTimeout or sendTimeout'],
+    [{ handler: 'h.js', blocking: 'on' }, 'socketTimeout'],
     [{ program: 'cat' }, 'connectionTimeout'],
   ] as const) {
     const [warning] = describeIneffectiveOptions(parseOptions({ ...options, idleTimeout: '1s' }))

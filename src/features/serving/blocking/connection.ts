@@ -73,6 +73,12 @@ export class BlockingConnection {
   /** Whether the kernel resets the connection if it closes before `end()`. */
   readonly #resetsOnFailure: boolean
   readonly #onBlocking: (() => void) | undefined
+  /** Set for the option `socketTimeout`. @internal */
+  socketTimeout: { readonly timeoutMs: number; readonly onExpired: () => void } | undefined
+  /** Set from the first wait in vain until the next read or write succeeds. */
+  #stall: { readonly since: number; readonly progress: TransferProgress } | undefined
+  /** Set once `socketTimeout` has expired. Every further read or write throws it. */
+  #timeoutError: ConnectionError | undefined
 
   /** `onBlocking` is called before each read, and regularly while a call waits for the client. */
   constructor(fd: number, resetsOnFailure = false, onBlocking?: () => void) {
@@ -86,10 +92,10 @@ export class BlockingConnection {
   /**
    * Timeout for each call as a whole, in milliseconds. Default 30,000. Until you set it, a write
    * fails only if the client reads nothing for that long. With `Infinity`, only the server's
-   * `connectionTimeout` applies.
+   * `connectionTimeout` and `socketTimeout` apply. That is the default if `socketTimeout` is set.
    */
   get timeout(): number {
-    return this.#explicitTimeoutMs ?? defaultTimeoutMs
+    return this.#explicitTimeoutMs ?? (this.socketTimeout ? Infinity : defaultTimeoutMs)
   }
 
   set timeout(timeoutMs: number) {
@@ -152,7 +158,7 @@ export class BlockingConnection {
 
   /** Writes all bytes, or a string as UTF-8. Returns once the kernel has accepted everything. */
   write(data: Bytes | string): void {
-    if (this.#explicitTimeoutMs === undefined) {
+    if (this.#explicitTimeoutMs === undefined && this.socketTimeout === undefined) {
       this.writeWhileMoving(data, defaultTimeoutMs)
       return
     }
@@ -164,7 +170,7 @@ export class BlockingConnection {
   writeWhileMoving(data: Bytes | string, idleTimeoutMs: number): void {
     this.#writeAll(data, () => {
       // The socket becomes writable only when much of its buffer is free, which can take long.
-      const progress = new TransferProgress(this.#fd, () => ({ flushed: 0, consumed: 0 }))
+      const progress = this.#trackOutput()
       let now = performance.now()
       // The first sample is only the baseline: this wait gets the whole timeout.
       progress.idleMs(now)
@@ -307,12 +313,14 @@ export class BlockingConnection {
   /** Blocks until the socket has data. Returns an empty Buffer at EOF. */
   #receiveChunk(deadline: number): Buffer {
     this.#assertNotClosed()
+    if (this.#timeoutError) throw this.#timeoutError
     for (;;) {
       this.#onBlocking?.()
       if (this.#state === 'reset') throw new Error('read: this connection was reset')
       const count = read(this.#fd, readBuffer)
       if (count > 0) {
         this.#hasRead = true
+        this.#stall = undefined
         return Buffer.from(readBuffer.subarray(0, count))
       }
       if (count === 0) {
@@ -326,18 +334,21 @@ export class BlockingConnection {
 
   #writeAll(data: Bytes | string, waitUntilWritable: () => void): void {
     this.#assertNotClosed()
+    if (this.#timeoutError) throw this.#timeoutError
     if (this.#state !== 'open')
       throw new Error('write: this side of the connection is already closed')
     let bytes = toBytes(data)
     this.hasWritten ||= bytes.length > 0
     while (bytes.length > 0) {
       const writtenBytes = write(this.#fd, bytes)
+      if (writtenBytes > 0) this.#stall = undefined
       if (writtenBytes === bytes.length) return
       if (writtenBytes >= 0) bytes = bytes.subarray(writtenBytes)
       else {
         this.#throwUnlessRetriable(writtenBytes, 'writing to')
         // The lingering close would give up on a stalled client before a longer timeout.
-        if (this.timeout > defaultTimeoutMs || !this.offloadOutput?.()) waitUntilWritable()
+        const timeoutMs = this.#explicitTimeoutMs ?? this.socketTimeout?.timeoutMs ?? 0
+        if (timeoutMs > defaultTimeoutMs || !this.offloadOutput?.()) waitUntilWritable()
       }
     }
   }
@@ -366,8 +377,27 @@ export class BlockingConnection {
       if (result === 'ready') return true
       // A listener of `kid.signal` has done that.
       if (this.#state === 'reset') throw new ConnectionError('ECONNABORTED', 'the handler reset it')
+      this.#enforceSocketTimeout(now)
     }
     return false
+  }
+
+  /** Called after each wait in vain. The handler's own `timeout` may end many calls in one stall. */
+  #enforceSocketTimeout(waitStartedAt: number): void {
+    if (this.socketTimeout === undefined) return
+    const { timeoutMs, onExpired } = this.socketTimeout
+    this.#stall ??= { since: waitStartedAt, progress: this.#trackOutput() }
+    const now = performance.now()
+    if (Math.min(this.#stall.progress.idleMs(now), now - this.#stall.since) < timeoutMs) return
+    this.#hasClientFailed = true
+    onExpired()
+    // Not a ConnectionTimeout, after which a handler may try again.
+    this.#timeoutError = new ConnectionError('ETIMEDOUT', `no data has moved for ${timeoutMs} ms`)
+    throw this.#timeoutError
+  }
+
+  #trackOutput(): TransferProgress {
+    return new TransferProgress(this.#fd, () => ({ flushed: 0, consumed: 0 }))
   }
 
   #assertNotClosed(): void {

@@ -3,7 +3,7 @@
 import { performance } from 'node:perf_hooks'
 import type { KidFeature, KidService } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
-import type { AdmitClient } from '../../../kid/runtime/contract.js'
+import { type AdmitClient, slotOf } from '../../../kid/runtime/contract.js'
 import { runInFreshContext } from '../../../kid/runtime/handler/fresh-context.js'
 import { parseTrustedProxies } from '../../../options/trusted-networks.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
@@ -34,12 +34,19 @@ function createLeavePoll(kid: KidProcess): () => void {
   }
 }
 
+function withSocketTimeout(handler: BlockingHandler, timeoutMs: number): BlockingHandler {
+  return (connection, kid) => {
+    connection.socketTimeout = { timeoutMs, onExpired: () => slotOf(kid)?.markCut() }
+    return handler(connection, kid)
+  }
+}
+
 async function serveBlocking(
   settings: KidSettings,
   onBlocking: () => void,
   admit: AdmitClient,
 ): Promise<KidService> {
-  const { serves, proxyProtocol, trustedProxies } = settings
+  const { serves, proxyProtocol, trustedProxies, socketTimeout } = settings
   const { path, protocol } = serves as Extract<typeof serves, { kind: 'handler' }>
   const module = await loadModule(path)
   const exported = requireDefaultFunction(module, path)
@@ -49,6 +56,7 @@ async function serveBlocking(
       exported as BlockingProduce,
       scgiLimitsFromSettings(settings),
     )
+  if (socketTimeout !== undefined) handler = withSocketTimeout(handler, socketTimeout)
   if (proxyProtocol === 'required')
     handler = withProxyHeader(handler, parseTrustedProxies(trustedProxies), admit)
   const serve = serveSequentially(handler, {

@@ -33,7 +33,7 @@ async function serveModule(
 ): Promise<KidService> {
   const { allowHalfOpen, firstByteTimeout, resetOnFailure, tcpKeepAlive, logLevel } =
     kid.startupInfo.settings
-  const { connectionTimeout, killedAfter } = kid.startupInfo.settings
+  const { connectionTimeout, killedAfter, socketTimeout } = kid.startupInfo.settings
   const module = await loadModule(path)
   const protocolFeature = kid.features.find(
     (feature) => feature.createProtocolHandler !== undefined,
@@ -67,6 +67,7 @@ async function serveModule(
     hasConnectionTimeout: (connectionTimeout ?? killedAfter) !== undefined,
     expectsFirstByte: firstByteTimeout !== undefined,
     resetsOnFailure,
+    socketTimeoutMs: socketTimeout,
   }
   const serveConnection: Serve =
     protocolFeature === undefined

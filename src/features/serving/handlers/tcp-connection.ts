@@ -1,14 +1,15 @@
 /**
  * A connection of a plain TCP handler, which writes to the socket itself. Implements
- * `allowHalfOpen: 'auto'`, and warns if the handler's response is lost.
+ * `allowHalfOpen: 'auto'` and `socketTimeout`, and warns if the handler's response is lost.
  */
 
 import type { Readable } from 'node:stream'
-import { leakTimeoutMs } from '../../../kid/runtime/abandoned-work.js'
+import { leakTimeoutMs, stopGraceMs } from '../../../kid/runtime/abandoned-work.js'
 import {
   type ConnectionOutcome,
   reportConnectionOutcome,
 } from '../../../kid/runtime/connection-outcomes.js'
+import { slotOf } from '../../../kid/runtime/contract.js'
 import type { ErrorOrigin } from '../../../kid/runtime/handler/app-errors.js'
 import { isDrainAbortError, logDrainAbort } from '../../../kid/runtime/handler/drain-abort.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
@@ -16,11 +17,13 @@ import type { PeerState } from '../../../system/descriptors.js'
 import type { ConnectionSocket, HalfOpen, SocketChange } from '../sockets/connection-socket.js'
 import type { LossCause, WarnOfLoss } from '../sockets/lost-response.js'
 import { type HandlerConfig, SocketConnection } from '../sockets/socket-connection.js'
+import type { IdleTimer } from '../sockets/transfer-progress.js'
 import { classifyEnd, classifyThrow } from './classify-connection.js'
 import { isHttpHandler } from './detect-http-handler.js'
 import { situations } from './half-close-rules.js'
 import { HalfCloseWatcher } from './half-close-watcher.js'
 import { type FinishClose, type Outcome, withholdFin } from './reset-on-failure.js'
+import { startSocketTimeout } from './socket-timeout.js'
 
 /** What all connections of a TCP handler share. */
 export interface TcpHandlerConfig extends HandlerConfig {
@@ -29,6 +32,7 @@ export interface TcpHandlerConfig extends HandlerConfig {
   /** Whether a client that sends nothing is not to be served, as `firstByteTimeout` says. */
   readonly expectsFirstByte?: boolean
   readonly resetsOnFailure?: boolean
+  readonly socketTimeoutMs?: number | undefined
 }
 
 export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
@@ -41,11 +45,13 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
   /** Set from when `auto` has ended the socket under a writer until its outcome is known. */
   #cutWriter: { finishClose: FinishClose; timer: NodeJS.Timeout } | undefined
   #hasReportedOutcome = false
+  #socketTimer: IdleTimer | undefined
 
   constructor(fd: number, kid: Kid, config: TcpHandlerConfig) {
     super(fd, kid, config)
     this.socket.halfOpen = config.halfOpen
     this.socket.allowHalfOpen = config.halfOpen !== 'off'
+    this.#restartSocketTimer()
   }
 
   override destroy(): void {
@@ -65,13 +71,16 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
       if (!socket.catchesErrors && !this.config.hasConnectionTimeout) this.offloadResponse()
     }
     super.onSocketChange(change)
-    if (change === 'closed') this.#watcher?.onClosed()
+    if (change !== 'closed') return
+    this.#watcher?.onClosed()
+    this.#socketTimer?.stop()
   }
 
   override continuesIn(socket: ConnectionSocket): void {
     super.continuesIn(socket)
     this.#builtinCloseListeners = socket.listenerCount('close')
     this.#builtinEndListeners = socket.listenerCount('end')
+    this.#restartSocketTimer()
   }
 
   onPipeChange(event: 'pipe' | 'unpipe', source: Readable): void {
@@ -174,6 +183,28 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
         { event: 'preforkd.handler.failed', err },
         'the handler failed: it expects HTTP requests, which needs --protocol http',
       )
+  }
+
+  #restartSocketTimer(): void {
+    const timeoutMs = this.config.socketTimeoutMs
+    if (timeoutMs === undefined) return
+    this.#socketTimer?.stop()
+    this.#socketTimer = startSocketTimeout(this.fd, this.socket, timeoutMs, () =>
+      this.#onSocketTimeout(),
+    )
+  }
+
+  #onSocketTimeout(): void {
+    const slot = slotOf(this.kid)
+    // The handler has declared it long-lived, and it holds no slot.
+    if (slot?.isDetached) return
+    const isWaitingForClient = this.socket.isRead || this.socket.writableLength > 0
+    slot?.markCut()
+    this.logAbandoned('no data has moved for as long as socketTimeout')
+    this.destroy()
+    // A wait for `data` or `drain` never ends now, and neither does a loop over `readline`.
+    if (isWaitingForClient && !this.hasHandlerSettled)
+      setTimeout(() => this.onHandlerSettled(), stopGraceMs).unref()
   }
 
   #reportOutcomeOnce(classify: (socket: ConnectionSocket) => ConnectionOutcome): void {
