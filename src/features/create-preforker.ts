@@ -3,10 +3,12 @@
  * each other. in-kids.ts does the same for kids.
  */
 
+import type { DataOption } from '../options/definitions/data.js'
 import { parseOptions } from '../options/parse.js'
 import type { Options, PreforkerConfig } from '../options/registry.js'
 import type { Preforker } from '../parent/server/preforker.js'
 import { Server } from '../parent/server/server.js'
+import type { Data } from '../protocol/messaging.js'
 import { usableCpus } from '../system/processes/cgroups.js'
 import { FileTrust } from '../system/processes/file-trust.js'
 import { lowestMemoryLimit } from '../system/processes/memory-limit.js'
@@ -42,6 +44,7 @@ import type { HandoverFeatures } from './operations/service/upgrade.js'
 import { watchFiles } from './operations/watch/in-parent.js'
 import { createAppFeature } from './serving/apps/in-parent.js'
 import { ClientLimits } from './serving/client-limits/in-parent.js'
+import { passDataToKids } from './serving/data/in-parent.js'
 import { warnAboutPreload } from './serving/handlers/preload-warning.js'
 import {
   guardListeners,
@@ -106,6 +109,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     stacks,
     messages,
     ...apps.hooks,
+    passDataToKids(),
     createCertificatesFeature(),
     stickySessions(),
     clientLimits,
@@ -157,10 +161,13 @@ function createServer(
 
 /**
  * Creates a server, which opens and spawns nothing until `start`. Throws UsageError for an invalid
- * option.
+ * option. The type parameters are those of `Kid`.
  */
-export function createPreforker(options: PreforkerConfig): Preforker {
-  return createServer(parseOptions(options, usableCpus())).server
+export function createPreforker<KidData = Data, Messages = Data>(
+  options: PreforkerConfig & DataOption<KidData>,
+): Preforker<KidData, Messages> {
+  const server: Preforker = createServer(parseOptions(options, usableCpus())).server
+  return server as Preforker<KidData, Messages>
 }
 
 /** Like `createPreforker`, for `--check`. */

@@ -21,6 +21,7 @@ const mayHaveSessions = (settings: KidSettings) =>
 export const inKids: readonly FeatureEntry[] = [
   [({ forceColor }) => forceColor !== undefined, () => import('./monitoring/logs/in-kids.js')],
   [({ inheritsStdout }) => !!inheritsStdout, () => import('./monitoring/logs/flush-stdout.js')],
+  [({ dataFd }) => dataFd !== undefined, () => import('./serving/data/in-kids.js')],
   [({ preload }) => preload !== 'off', () => import('./serving/handlers/warm-up.js')],
   [({ loadedFd }) => loadedFd !== undefined, () => import('./operations/watch/in-kids.js')],
   [({ serves }) => serves.kind !== 'program', () => import('./serving/messages/in-kids.js')],

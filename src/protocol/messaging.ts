@@ -4,11 +4,43 @@
 // biome-ignore lint/suspicious/noExplicitAny: only the program that listens for a message knows what it carries
 export type Data = any
 
+/*
+ * `Messages` maps each message type to a signature, such as `{ add(amount: number): number }`. The
+ * parameter is the data, and the result is the answer. With `any` nothing is checked, and neither
+ * with `unknown`, which `ReturnType<typeof createPreforker>` puts in its place.
+ */
+
+/** The message types of a map. */
+export type MessageType<Messages> = unknown extends Messages ? string : keyof Messages & string
+
+type Signature<Messages, Type> = Extract<Messages[Type & keyof Messages], (data: never) => unknown>
+
+/** The data of a message or a question. */
+export type DataOf<Messages, Type> = unknown extends Messages
+  ? Data
+  : Parameters<Signature<Messages, Type>>[0]
+
+/** The answer to a question. */
+export type AnswerOf<Messages, Type> = unknown extends Messages
+  ? Data
+  : Awaited<ReturnType<Signature<Messages, Type>>>
+
+/** The arguments after a message's type. The data is optional if it may be undefined. */
+export type DataArguments<Payload, Rest extends unknown[] = []> = undefined extends Payload
+  ? [data?: Payload, ...Partial<Rest>]
+  : [data: Payload, ...Partial<Rest>]
+
+/** The arguments after a question's type. */
+export type QuestionArguments<Payload> = DataArguments<Payload, [options: { timeout?: number }]>
+
 /** Receives a message's data and type. */
-export type MessageListener = (data: Data, type: string) => void
+export type MessageListener<Payload = Data> = (data: Payload, type: string) => void
 
 /** Receives a question's data and returns the answer, or a promise of it. */
-export type Answerer = (data: Data, type: string) => unknown
+export type Answerer<Payload = Data, Answer = unknown> = (
+  data: Payload,
+  type: string,
+) => Answer | PromiseLike<Answer>
 
 /** A channel's traffic counters. */
 export interface ChannelTraffic {
@@ -23,22 +55,29 @@ export interface ChannelTraffic {
 }
 
 /** A message or a question from a kid. */
-export interface KidMessage {
+export interface KidMessage<Payload = Data, Type = string> {
   /** The sender's kid number. */
   readonly kid: number
   /** The message type. */
-  readonly type: string
+  readonly type: Type
   /** The payload: a JSON value or a Buffer. It is not validated. */
-  readonly data: Data
+  readonly data: Payload
 }
 
+/** Any message of a map. Its `type` narrows its `data`. */
+export type AnyKidMessage<Messages> = {
+  [Type in MessageType<Messages>]: KidMessage<DataOf<Messages, Type>, Type>
+}[MessageType<Messages>]
+
 /** Receives a kid's question and returns the answer, or a promise of it. */
-export type KidAnswerer = (question: KidMessage) => unknown
+export type KidAnswerer<Payload = Data, Answer = unknown> = (
+  question: KidMessage<Payload>,
+) => Answer | PromiseLike<Answer>
 
 /** The result of `askAll`. */
-export interface Answers {
+export interface Answers<Answer = Data> {
   /** The answers by kid number. */
-  readonly answers: ReadonlyMap<number, Data>
+  readonly answers: ReadonlyMap<number, Answer>
   /** The kids that timed out, refused, or exited. */
   readonly missing: readonly number[]
 }

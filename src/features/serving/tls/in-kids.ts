@@ -3,23 +3,16 @@
  * unchanged.
  */
 
-import { closeSync, readFileSync } from 'node:fs'
-import { tryStat } from '../../../common/directory.js'
 import type { KidFeature } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
+import { readStartupPipe } from '../../../kid/lifecycle/startup-pipe.js'
 import type { Certificates } from './certificates.js'
 import { withTlsHandshake } from './kid/handshake.js'
 import { createTlsServers } from './kid/server.js'
 
 export function attach({ startupInfo }: KidProcess): KidFeature {
   const { settings } = startupInfo
-  const fd = settings.certificatesFd as number
-  // Read the keys and close the pipe before any user code runs.
-  const certificates = JSON.parse(readFileSync(fd, 'latin1')) as Certificates
-  closeSync(fd)
-  // Up to Node.js 22, `require` resolves no symlink while the last stat without `bigint` was that
-  // of a pipe or socket (nodejs/node#51142), as in readFileSync. `--permission` may deny '/'.
-  if (tryStat('/') === undefined) tryStat('.')
+  const certificates = readStartupPipe(settings.certificatesFd as number, 'latin1') as Certificates
   return {
     wrapHandler: async (handler, protocolHandler) => {
       const servers = createTlsServers(

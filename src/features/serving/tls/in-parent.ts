@@ -1,10 +1,9 @@
 /** TLS termination. The parent reads the certificates and passes them to kids. */
 
-import { Socket } from 'node:net'
 import type { KidResource } from '../../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../../parent/kids/spawn/kid-spec.js'
+import { openStartupPipe } from '../../../parent/kids/spawn/startup-pipe.js'
 import type { ParentFeature } from '../../../parent/loop/features.js'
-import { close, openSocketPair } from '../../../system/descriptors.js'
 import { readCertificates, serializeCertificates } from './parent/certificates.js'
 
 export function createCertificatesFeature(): ParentFeature {
@@ -18,26 +17,10 @@ export function createCertificatesFeature(): ParentFeature {
 function createKidResource({ options, listeners }: KidSpec): KidResource | undefined {
   const certificates = serializeCertificates(options)
   if (certificates === undefined) return undefined
-  const fd = openPipeWithText(certificates)
   return {
-    fds: { certificatesFd: fd },
+    ...openStartupPipe('certificatesFd', Buffer.from(certificates, 'latin1')),
     settings: () => ({
       tlsListeners: listeners.flatMap(({ address }, number) => (address.tls ? [number] : [])),
     }),
-    start: () => close(fd),
-    onSpawnFailed: () => close(fd),
   }
-}
-
-/**
- * Returns a descriptor that yields `text` and then EOF.
- * @throws SystemError if no descriptors are left
- */
-function openPipeWithText(text: string): number {
-  const [writeFd, readFd] = openSocketPair()
-  const socket = new Socket({ fd: writeFd })
-  // The kid died before reading everything. That is reported when it is reaped.
-  socket.on('error', () => {})
-  socket.end(text, 'latin1', () => socket.destroy())
-  return readFd
 }

@@ -5,7 +5,17 @@
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { Logger } from 'pino'
-import type { Answerer, Data, MessageListener, SharedStore } from '../../../protocol/messaging.js'
+import type {
+  Answerer,
+  AnswerOf,
+  Data,
+  DataArguments,
+  DataOf,
+  MessageListener,
+  MessageType,
+  QuestionArguments,
+  SharedStore,
+} from '../../../protocol/messaging.js'
 
 /** The listener a connection came from. */
 export interface KidListener {
@@ -19,9 +29,10 @@ export interface KidListener {
 
 /**
  * The kid's API. Passed to the handler with each connection, and to hooks such as `setup` and
- * `teardown`.
+ * `teardown`. `KidData` is the type of the option `data`. `Messages` has a signature for each
+ * message type, such as `{ add(amount: number): number }`: its data, and the answer if it is asked.
  */
-export interface Kid {
+export interface Kid<KidData = Data, Messages = Data> {
   /** The kid's number, as in the log and the scoreboard. */
   readonly number: number
   /**
@@ -31,6 +42,8 @@ export interface Kid {
   readonly index: number
   /** 1 for the first kids, and incremented by each reload. */
   readonly generation: number
+  /** This kid's own copy of the option `data`, as it was for its generation; or undefined. */
+  readonly data: KidData
   /** A logger whose lines go to the parent's log, tagged with the kid's number. */
   readonly log: Logger
   /** The listener this connection came from; the first one in `setup` and `teardown`. */
@@ -90,12 +103,18 @@ export interface Kid {
    * JSON value or bytes. Returns false on backpressure: await `drained()` before sending more, or
    * messages may be dropped.
    */
-  send(type: string, data?: Data): boolean
+  send<Type extends MessageType<Messages>>(
+    type: Type,
+    ...data: DataArguments<DataOf<Messages, Type>>
+  ): boolean
   /**
    * Like `send`, but to all kids, including this one. All kids receive broadcasts in the same
    * order.
    */
-  broadcast(type: string, data?: Data): boolean
+  broadcast<Type extends MessageType<Messages>>(
+    type: Type,
+    ...data: DataArguments<DataOf<Messages, Type>>
+  ): boolean
   /** Resolves when the buffered messages have left this kid, so that it may exit. */
   drained(): Promise<void>
   /**
@@ -103,18 +122,27 @@ export interface Kid {
    * Returns a function that removes the listener. Add listeners in `setup` before its first
    * `await`, because earlier messages are lost.
    */
-  on(type: string, listener: MessageListener): () => void
+  on<Type extends MessageType<Messages>>(
+    type: Type,
+    listener: MessageListener<DataOf<Messages, Type>>,
+  ): () => void
   /**
    * Asks the program that runs the server a question, and resolves with the answer from
    * `server.answer`. Rejects with ChannelError if no answer arrives within `timeout` milliseconds
    * (default: 5000), or if the program refuses.
    */
-  ask(type: string, data?: Data, options?: { timeout?: number }): Promise<Data>
+  ask<Type extends MessageType<Messages>>(
+    type: Type,
+    ...rest: QuestionArguments<DataOf<Messages, Type>>
+  ): Promise<AnswerOf<Messages, Type>>
   /**
    * Answers the program's questions (`server.ask`, `server.askAll`) of this type with the result of
    * `answerer`, which may be a promise.
    */
-  answer(type: string, answerer: Answerer): void
+  answer<Type extends MessageType<Messages>>(
+    type: Type,
+    answerer: Answerer<DataOf<Messages, Type>, AnswerOf<Messages, Type>>,
+  ): void
   /** A key-value store that all kids share, for server-wide counters, flags and limits. */
   readonly store: SharedStore
 }
@@ -136,30 +164,33 @@ export interface Detached {
  * either closed, or been ended and has no reader. If the handler throws or rejects, the kid logs
  * the error, destroys the socket and continues.
  */
-export type Handler = (socket: Socket, kid: Kid) => unknown
+export type Handler<KidData = Data, Messages = Data> = (
+  socket: Socket,
+  kid: Kid<KidData, Messages>,
+) => unknown
 
 /** A handler module: ESM or CommonJS. */
-export interface HandlerModule {
+export interface HandlerModule<KidData = Data, Messages = Data> {
   /** Called once for each connection. */
-  default: Handler
+  default: Handler<KidData, Messages>
   /** Awaited in each kid, before the other hooks. */
-  preload?: (kid: Kid) => unknown
+  preload?: (kid: Kid<KidData, Messages>) => unknown
   /**
    * Warms up the kid, so that its first requests are fast. Awaited after `preload`, and only with
    * the option `preload`. Here `kid` can only log.
    */
-  warm?: (kid: Kid) => unknown
+  warm?: (kid: Kid<KidData, Messages>) => unknown
   /**
    * Requests such as `GET /` that the kid sends to itself before `warm`. Only with HTTP and the
    * option `preload`.
    */
   warmRequests?: readonly string[]
   /** Awaited in each kid, before `setup`. */
-  afterFork?: (kid: Kid) => unknown
+  afterFork?: (kid: Kid<KidData, Messages>) => unknown
   /** Awaited before the kid reports ready, within `readyTimeout`. */
-  setup?: (kid: Kid) => unknown
+  setup?: (kid: Kid<KidData, Messages>) => unknown
   /** Awaited before the kid exits, within `stopTimeout`. */
-  teardown?: (kid: Kid) => unknown
+  teardown?: (kid: Kid<KidData, Messages>) => unknown
   /** Overrides the option of the same name for plain TCP: true means `on`, false means `off`. */
   allowHalfOpen?: boolean
 }
