@@ -79,6 +79,7 @@ t.test('examples: each has a README, and its header comment gives a valid comman
     'kid-perl',
     'kid-python',
     'kubernetes',
+    'memcached',
     'metrics',
     'pdf',
     'program',
