@@ -16,6 +16,8 @@ const server = createPreforker<Settings, Messages>({
   // Clients keep their connections, so each kid needs many slots, and idle ones are closed.
   slots: 500,
   socketTimeout: '5m',
+  // A client may close its side while the answer to its last command is still on its way.
+  allowHalfOpen: 'on',
   messages: 'on',
   data: { version: '1.0.0', maxValueBytes: 100_000 },
 })

@@ -47,6 +47,10 @@ export class SourceIndex {
       return declaration === undefined ? [] : this.membersOf(declaration.node, declaration.path)
     }
     if (ts.isTypeReferenceNode(node)) return membersOfName(node.typeName)
+    // A union that is written as `{ [Key in Keys]: Member }[Keys]`.
+    const alias = ts.isTypeAliasDeclaration(node) ? node.type : undefined
+    if (alias && ts.isIndexedAccessTypeNode(alias) && ts.isMappedTypeNode(alias.objectType))
+      return this.membersOf(alias.objectType.type as ts.TypeNode, path)
     if (ts.isIntersectionTypeNode(node))
       return node.types.flatMap((each) => this.membersOf(each, path))
     const { heritageClauses = [], members = [] } = node as Partial<ts.InterfaceDeclaration>

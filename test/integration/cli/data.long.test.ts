@@ -26,7 +26,7 @@ test('data: a rollback restores it, an upgrade reads it again, and no output has
   const status = await site.status()
 
   try {
-    t.match(await site.ctl('upgrade'), /^upgraded/)
+    t.match(await site.ctl('upgrade'), /^the new parent is up/)
     t.equal(await readData(run), 'sesame-2')
   } finally {
     await site.ctl('stop')

@@ -29,8 +29,8 @@ export interface KidListener {
 
 /**
  * The kid's API. Passed to the handler with each connection, and to hooks such as `setup` and
- * `teardown`. `KidData` is the type of the option `data`. `Messages` has a signature for each
- * message type, such as `{ add(amount: number): number }`: its data, and the answer if it is asked.
+ * `teardown`; `KidData` and `Messages` are the optional types of `data` and of messages. `Messages`
+ * has a signature for each, such as `{ add(amount: number): number }`: its data and its answer.
  */
 export interface Kid<KidData = Data, Messages = Data> {
   /** The kid's number, as in the log and the scoreboard. */
