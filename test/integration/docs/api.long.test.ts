@@ -61,7 +61,11 @@ test('API page: every export and overload is there, and no type is shown as a va
     for (const symbol of exportsOf(types)) {
       t.match(section, new RegExp(`(\`|class |### )${symbol.name}\\b`), `${name}: ${symbol.name}`)
       const overloads = symbol.declarations?.filter(ts.isFunctionDeclaration)
-      t.equal(section.split(new RegExp(`\`${symbol.name}[<(]`)).length - 1, overloads?.length, 'its signatures')
+      t.equal(
+        section.split(new RegExp(`\`${symbol.name}[<(]`)).length - 1,
+        overloads?.length,
+        'its signatures',
+      )
     }
   }
 })

@@ -1,7 +1,11 @@
 /** `socketTimeout` closes the connections on which nothing moves, and no others. */
 
 import { setTimeout } from 'node:timers/promises'
-import { isIdle } from '../../support/harness/server-helpers.js'
+import { Client, resolveEndpoint } from '../../support/clients/tcp.js'
+import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { makeCertificate } from '../../support/harness/certificates.js'
+import { skipIfMissing } from '../../support/harness/peers.js'
+import { isIdle, withServerUnless } from '../../support/harness/server-helpers.js'
 import {
   handlerOptions,
   type ServerOptions,
@@ -74,5 +78,27 @@ withServer(
     detached.socket.write('x')
     t.equal((await detached.outcome).text, 'ready\nstill open')
     await served.assertCounters(t, { accepted: 3, cut: 0 })
+  },
+)
+
+withServerUnless(
+  skipIfMissing('openssl'),
+  'socketTimeout: follows a connection through its TLS handshake',
+  (t) => {
+    const { cert, key } = makeCertificate(shortTempDirectory(t))
+    return { ...ordinary, slots: 3, listen: '127.0.0.1:0?tls', tlsCert: cert, tlsKey: key }
+  },
+  async (t, served) => {
+    const endpoint = { ...resolveEndpoint(served), secure: true }
+    const outcomes = await Promise.all([
+      served.exchange(),
+      new Client(endpoint, { send: 'lines\n' }).outcome,
+      new Client(endpoint, { send: 'ticks\n' }).outcome,
+    ])
+    t.strictSame(
+      outcomes.map(({ text }) => text),
+      ['', 'ready\n', 'ready\n..........'],
+    )
+    await served.assertCounters(t, { cut: 2, done: 1, deaths: 0 })
   },
 )
