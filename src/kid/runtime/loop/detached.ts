@@ -107,9 +107,9 @@ export class DetachedConnections {
    */
   terminateAll(reason: string, withinMs: number): void {
     if (this.#closeConnection === undefined) this.#idsToClose = new Set(this.#entries.keys())
-    const terminate = (id: number) =>
-      this.#io.runOnEmptyStack(() => this.#terminateConnection(id, reason))
-    this.#closeStaggered(terminate, withinMs)
+    // A quick stop destroys the connections right after this call. No client's code begins one.
+    const run = reason === 'quit' ? runInFreshContext : this.#io.runOnEmptyStack
+    this.#closeStaggered((id) => run(() => this.#terminateConnection(id, reason)), withinMs)
   }
 
   /** Destroys all connections immediately. */
