@@ -107,9 +107,12 @@ export class DetachedConnections {
    */
   terminateAll(reason: string, withinMs: number): void {
     if (this.#closeConnection === undefined) this.#idsToClose = new Set(this.#entries.keys())
-    // A quick stop destroys the connections right after this call. No client's code begins one.
-    const run = reason === 'quit' ? runInFreshContext : this.#io.runOnEmptyStack
-    this.#closeStaggered((id) => run(() => this.#terminateConnection(id, reason)), withinMs)
+    this.#closeStaggered((id) => {
+      const terminate = () => this.#terminateConnection(id, reason)
+      // A quick stop destroys the connections right after this call. No client's code begins one.
+      if (reason === 'quit') runInFreshContext(terminate)
+      else this.#io.runOnEmptyStack(terminate)
+    }, withinMs)
   }
 
   /** Destroys all connections immediately. */
