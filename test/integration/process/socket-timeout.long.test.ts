@@ -68,6 +68,20 @@ for (const [name, options, ways] of [
 }
 
 withServer(
+  'socketTimeout: a handler that still works keeps its slot',
+  ordinary,
+  async (t, served) => {
+    const outcomes = await Promise.all([1, 2].map(() => served.exchange({ send: 'job\n' })))
+    t.strictSame(
+      outcomes.map(({ text }) => text),
+      ['ready\n1', 'ready\n1'],
+    )
+    await served.until(() => isIdle(served), 'the slot to be free')
+    await served.assertCounters(t, { cut: 2, deaths: 0 })
+  },
+)
+
+withServer(
   'socketTimeout: spares slow output, a detached connection and the stdin of a child',
   { ...ordinary, slots: 3 },
   async (t, served) => {

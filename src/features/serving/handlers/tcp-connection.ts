@@ -4,7 +4,7 @@
  */
 
 import type { Readable } from 'node:stream'
-import { leakTimeoutMs, stopGraceMs } from '../../../kid/runtime/abandoned-work.js'
+import { leakTimeoutMs } from '../../../kid/runtime/abandoned-work.js'
 import {
   type ConnectionOutcome,
   reportConnectionOutcome,
@@ -198,13 +198,21 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
     const slot = slotOf(this.kid)
     // The handler has declared it long-lived, and it holds no slot.
     if (slot?.isDetached) return
-    const isWaitingForClient = this.socket.isRead || this.socket.writableLength > 0
+    const reason = 'no data has moved for as long as socketTimeout'
     slot?.markCut()
-    this.logAbandoned('no data has moved for as long as socketTimeout')
+    this.logAbandoned(reason)
     this.destroy()
-    // A wait for `data` or `drain` never ends now, and neither does a loop over `readline`.
-    if (isWaitingForClient && !this.hasHandlerSettled)
-      setTimeout(() => this.onHandlerSettled(), stopGraceMs).unref()
+    if (this.hasHandlerSettled) return
+    // The slot stays taken until the handler has settled. `events.once()` and a loop over `readline`
+    // ignore `close`, so they get the error that the socket's own iterator throws.
+    try {
+      this.socket.emit(
+        'error',
+        Object.assign(new Error(reason), { code: 'ERR_STREAM_PREMATURE_CLOSE' }),
+      )
+    } catch {
+      // `readline` emits it again on its interface, which may have no listener.
+    }
   }
 
   #reportOutcomeOnce(classify: (socket: ConnectionSocket) => ConnectionOutcome): void {
