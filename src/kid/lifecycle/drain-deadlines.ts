@@ -84,6 +84,9 @@ export function computeDrainDeadlines(facts: DrainInputs): DrainDeadlines {
   const halfTimeAt = killDeadline - timeoutMs / 2
   const exitDeadline = killDeadline - Math.min(maxTeardownReserveMs, timeoutMs / 10)
   const { slow, stalled } = findOutputDeadlines(facts, halfTimeAt, closeDeadline)
+  // The primary's shutdown code runs after that of the others, which doubles a pause for clients.
+  const mayWait = !facts.isBlockingClients && waitForWork !== 'off'
+  const primaryWaitMs = mayWait ? Math.min(halfTimeAt, rawDeadline) - startedAt : 0
   return {
     workDeadline: Math.max(responseWorkEndsAt, Math.min(rawDeadline, rawWorkEndsAt)),
     timersDeadline: isExitUrgent ? Math.max(responseWorkEndsAt, rawWorkEndsAt) : signalDeadline,
@@ -97,7 +100,7 @@ export function computeDrainDeadlines(facts: DrainInputs): DrainDeadlines {
     graceDeadline: facts.hasAppDrainGrace ? halfTimeAt : closeDeadline,
     flushDeadline: Math.min(slow, halfTimeAt),
     catchUpDeadline: Math.min(slow, halfTimeAt, rawDeadline),
-    primaryDeadline: facts.hasShutdownCode ? Math.min(halfTimeAt, rawDeadline) : exitDeadline,
+    primaryDeadline: facts.hasShutdownCode ? startedAt + primaryWaitMs : exitDeadline,
   }
 }
 

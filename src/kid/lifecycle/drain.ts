@@ -307,7 +307,9 @@ export class DrainSequence {
 
   /** Libraries such as log4js write only in the primary, so that is the last kid to exit. */
   async #isNeededAsPrimary(): Promise<boolean> {
-    if (this.#clock.isPast('primaryDeadline')) return false
+    // A job takes new work until it gets its signal.
+    const isJob = !this.#kid.startupInfo.settings.hasClients && this.shutdownSignal.hasListeners
+    if (isJob || this.#clock.isPast('primaryDeadline')) return false
     return (await this.#kid.service?.isNeededAsPrimary?.()) === true
   }
 

@@ -60,9 +60,11 @@ export class DrainingWebSockets {
   }
 
   #close(connection: ServedConnection): void {
-    if (connection.hasBufferedOutput) this.#cutCount++
-    // A client that never closes, such as a sleeping phone, must not keep all others waiting.
-    if (this.#clock.isBlockingClients || connection.destroyAndLinger === undefined)
+    const isCut = connection.hasBufferedOutput
+    if (isCut) this.#cutCount++
+    // A client that never closes, such as a sleeping phone, must not keep all others waiting. Nor
+    // may one that is too slow for its feed hold the exit, for output that is cut anyway.
+    if (isCut || this.#clock.isBlockingClients || connection.destroyAndLinger === undefined)
       connection.destroy()
     else {
       this.lingeringCount++

@@ -52,7 +52,8 @@ const waitRows: [title: string, facts: Partial<DrainInputs>, flushCatchUpPrimary
   ['a stop', { isExitUrgent: true }, [15_000, 5_000, 5_000]],
   ['a stop without shutdown code', { isExitUrgent: true, hasShutdownCode: false }, [15_000, 5_000, 29_500]],
   ['a stop in a container', { isExitUrgent: true, killDeadline: 9_000, timeoutMs: 9_000 }, [4_500, 4_500, 4_500]],
-  ['a reload that new clients wait for', { isExitUrgent: true, isBlockingClients: true }, [0, 0, 5_000]],
+  ['a reload that new clients wait for', { isExitUrgent: true, isBlockingClients: true }, [0, 0, 0]],
+  ['a stop with waitForWork off', { isExitUrgent: true, waitForWork: 'off' }, [15_000, 5_000, 0]],
 ]
 for (const [title, facts, expected] of waitRows) {
   test(`computeDrainDeadlines: the waits for WebSockets and other kids in ${title}`, async (t) => {
