@@ -35,7 +35,7 @@ withServer(
       const error = await server.reload().catch((error: Error) => error)
       t.type(error, KidError)
       t.match(
-        error?.message,
+        (error as Error).message,
         /^reload failed: \/\S+bad failed the check, because \d+ of \d+ requests failed \(old release: 0 of \d+\), such as GET \/cart; generation 1 keeps serving; to deploy it anyway, use preforkd reload --force$/,
       )
       await served.event('gone')
