@@ -20,9 +20,9 @@ const reload = [
   'spawn: running; pid socket control',
   'idle: running; pid socket control',
   'log: kid 1 leaves: reload; it drains its connections and exits',
-  'onReload 1',
-  'reload: running; pid socket control',
   'log: reloaded: generation 2 is serving',
+  'reload: running; pid socket control',
+  'onReload 2',
   'gone: running; pid socket control',
 ]
 const handover = [

@@ -151,7 +151,7 @@ withServer(
     ...foreignKidOptions('behaves'),
     kids: 1,
     messages: 'on',
-    logs: [/^\d+ messages to kids were lost: the kids are not reading them$/],
+    logs: [/^\d+ messages to kids were lost: they are not being read, or are too long$/],
   },
   async (t, served) => {
     const { server } = served

@@ -43,7 +43,7 @@ else await import('./app.mjs')`,
 const ways: Record<string, (path: (name: string) => string) => PreforkerOptions> = {
   'an app': (path) => ({ app: path('app.mjs'), kids: 1 }),
   single: (path) => ({ app: path('app.mjs'), single: 'on' }),
-  'an app that forks': (path) => ({ app: path('forks.mjs') }),
+  'an app that forks': (path) => ({ app: path('forks.mjs'), single: 'off' }),
   'a handler': (path) => ({ handler: path('handler.mjs'), protocol: 'http', kids: 1 }),
   'a worker': (path) => ({ app: path('db.mjs'), listen: 'off' }),
 }
