@@ -66,6 +66,7 @@ export class DrainSequence {
   /** `teardown` also ends a sequence that a quick stop has overtaken. */
   #phase: 'serving' | 'draining' | 'signalled' | 'teardown' = 'serving'
   #hasQuit = false
+  #hasBlockedClients = false
   /** Why the kid drains, for its detached connections. */
   #reason = 'drain'
   #hasRawConnections = false
@@ -482,6 +483,10 @@ export class DrainSequence {
       this.#clock.measureProgress(Number.isFinite(this.#closeStreamsAt)),
     )
     this.#recordActivity()
+    if (this.#clock.isBlockingClients && !this.#hasBlockedClients) {
+      this.#hasBlockedClients = true
+      this.#kid.service?.onBlockingClients?.()
+    }
     if (now >= this.#closeStreamsAt) {
       const { catchUpDeadline } = this.deadlines
       const flushDeadline = Math.min(catchUpDeadline, this.#closeStreamsAt + signalledFlushMs)

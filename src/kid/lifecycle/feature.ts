@@ -66,6 +66,8 @@ export interface KidService {
   readonly onKidUp?: () => void
   /** The app's work outside of its responses, if that is tracked. */
   readonly pendingWork?: (isSignalled: boolean) => AppWork | undefined
+  /** Called once in a drain, if nobody accepts new clients until this kid has exited. */
+  readonly onBlockingClients?: () => void
   /** Whether the app has work that the drain of a surplus kid could cut. */
   readonly isWorking?: (() => Promise<boolean>) | undefined
   /** Whether other kids would still send messages to this one, as their primary. */

@@ -40,6 +40,10 @@ export class AwaitedResponses {
     this.#listeningPorts = listeningPorts
   }
 
+  get outboundSockets(): Socket[] {
+    return this.#sockets.allSockets
+  }
+
   get hasBusyQueueWorker(): boolean {
     return this.#sockets.hasBusyQueueWorker
   }

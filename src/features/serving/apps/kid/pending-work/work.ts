@@ -1,6 +1,7 @@
 /** Reports the work that an app does outside of its responses, such as mail and webhooks. */
 
 import { subscribe } from 'node:diagnostics_channel'
+import type { Socket } from 'node:net'
 import type { AppWork, PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../../../kid/lifecycle/kid-process.js'
 import {
@@ -57,6 +58,10 @@ export class PendingWork implements AppWork {
     kid.handleDependencies.signal.addEventListener('abort', () =>
       subscribe('http.server.response.finish', () => kid.drain.onResponse()),
     )
+  }
+
+  get outboundSockets(): Socket[] {
+    return this.#responses.outboundSockets
   }
 
   /** Whatever is pending when the kid comes up is background work. */
