@@ -26,7 +26,7 @@ import { echoProgram } from './classic-servers.js'
 import { wattVersion } from './packages.js'
 import { cpuMs } from './process-costs.js'
 import type { Server } from './results.js'
-import { defaultPools } from './scenarios.js'
+import { autoscalingPools } from './scenarios.js'
 import {
   listProcessTree,
   searchPath,
@@ -47,7 +47,7 @@ export interface AppSpec {
   readonly kid?: string
   /** The same app as an HTTP handler, for the candidate 'handler'. */
   readonly httpHandler?: string
-  /** The default pools ignore this. */
+  /** The autoscaling pools ignore this. */
   readonly workers: number
   /** Further flags for preforkd. */
   readonly flags?: readonly string[]
@@ -166,7 +166,7 @@ function commandsOf(
         stopSignal: 'SIGQUIT',
       }
     case 'default':
-      return { start: [preforkdCli, 'server.js'], stopSignal: 'SIGQUIT' }
+      return { start: [preforkdCli, '--kids', 'auto', 'server.js'], stopSignal: 'SIGQUIT' }
     case 'handler': {
       const target = handler ? [`./${handler}`] : [`./${httpHandler}`, '--protocol', 'http']
       return {
@@ -322,7 +322,7 @@ export async function startApp(
     await logPipe?.close()
     rmSync(folder, { recursive: true, force: true })
   }
-  const workers = defaultPools.includes(server)
+  const workers = autoscalingPools.includes(server)
     ? computePoolLimits({}, usableCpus()).startKids
     : spec.workers
   const areAllListening = () => {

@@ -5,8 +5,8 @@ import type { Plan } from './plan.js'
 
 export const serverNames = {
   preforkd: 'preforkd',
-  default: 'Default pool',
-  handler: 'Default pool, handler',
+  default: 'Autoscaling',
+  handler: 'Autoscaling, handler',
   before: 'preforkd, other build',
   fifo: 'preforkd with fifo',
   inherit: 'preforkd, inherited stdout',

@@ -16,7 +16,7 @@ export interface Route {
 }
 
 /** preforkd without any option for its pool or its slots. */
-export const defaultPools: readonly Server[] = ['default', 'handler']
+export const autoscalingPools: readonly Server[] = ['default', 'handler']
 
 const overloadServers: readonly Server[] = [...measuredServers, 'fastify']
 
@@ -24,7 +24,7 @@ export const overloadRoutes = {
   direct: {
     title: 'Without a proxy',
     nginxWorkers: 0,
-    servers: [...overloadServers, ...defaultPools],
+    servers: [...overloadServers, ...autoscalingPools],
   },
   nginx: { title: 'Behind nginx', nginxWorkers: 1, servers: overloadServers },
 } satisfies Record<string, Route>
@@ -85,8 +85,8 @@ export const latencyPercentiles = [50, 75, 90, 95, 99] as const
 /** The scheduling policy of node:cluster makes no difference to a deploy. */
 export const deployServers = mainServers.filter((server) => server !== 'cluster-none')
 
-/** The default pools, one scheduling policy of node:cluster, its peers, and the other build. */
-export const memoryServers: readonly Server[] = [...defaultPools, ...deployServers, 'before']
+/** The autoscaling pools, one scheduling policy of node:cluster, its peers, and the other build. */
+export const memoryServers: readonly Server[] = [...autoscalingPools, ...deployServers, 'before']
 
 export const releases = {
   errors: { title: 'Release answers 500', file: 'release-500.mjs' },

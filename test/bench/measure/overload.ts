@@ -8,7 +8,7 @@ import type { App } from '../candidates.js'
 import { offerLoad, sendRequests } from '../load.js'
 import { putBehindNginx } from '../nginx.js'
 import type { Server } from '../results.js'
-import { defaultPools, overloadRoutes, type Route, spikeScenario } from '../scenarios.js'
+import { autoscalingPools, overloadRoutes, type Route, spikeScenario } from '../scenarios.js'
 import { evaluateSpike } from '../spike.js'
 
 const workers = 2
@@ -41,7 +41,7 @@ export async function measureOverload(bench: Bench): Promise<void> {
       round,
     )
   }
-  for (const route of Object.values(overloadRoutes).flatMap(isolateDefaultPools)) {
+  for (const route of Object.values(overloadRoutes).flatMap(isolateAutoscalingPools)) {
     for (let round = 0; round < rounds; round++) {
       for (const group of round === 0 ? loadGroups : [loads.slice(-1)]) {
         await withWarmPages(bench, route, async (apps) => {
@@ -54,9 +54,9 @@ export async function measureOverload(bench: Bench): Promise<void> {
 }
 
 /** A growing pool needs the CPUs to start its kids, which would starve the other servers. */
-function isolateDefaultPools(route: Route): Route[] {
-  const fixed = route.servers.filter((server) => !defaultPools.includes(server))
-  const growing = route.servers.filter((server) => defaultPools.includes(server))
+function isolateAutoscalingPools(route: Route): Route[] {
+  const fixed = route.servers.filter((server) => !autoscalingPools.includes(server))
+  const growing = route.servers.filter((server) => autoscalingPools.includes(server))
   return [fixed, ...growing.map((server) => [server])].map((servers) => ({ ...route, servers }))
 }
 

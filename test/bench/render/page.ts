@@ -10,8 +10,8 @@ import {
   serverNames,
 } from '../results.js'
 import {
+  autoscalingPools,
   busyScenario,
-  defaultPools,
   latencyPercentiles,
   latencyRoutes,
   ordinaryRates,
@@ -235,9 +235,9 @@ function plotOverload(results: Results): string {
     ],
     panels: Object.values(overloadRoutes).map((route) => ({
       title: route.title,
-      // The default pools grow, and so are off the scale.
+      // The autoscaling pools grow, and so are off the scale.
       lines: listServers(results, route.servers)
-        .filter((server) => !defaultPools.includes(server))
+        .filter((server) => !autoscalingPools.includes(server))
         .map((server) => ({
           server,
           points: loads.map((load) => [

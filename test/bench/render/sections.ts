@@ -281,7 +281,7 @@ function renderThroughput(results: Results): string[] {
       new Series(results, 'throughput', title, server).median('cpuUs')
     return formatNumber(cpuUsOf('default') - cpuUsOf(baseline))
   })
-  const cost = `Compared with ${serverNames[baseline]}, the default pool adds ${fastifyUs} us of CPU
+  const cost = `Compared with ${serverNames[baseline]}, autoscaling adds ${fastifyUs} us of CPU
     time to a keep-alive request with Fastify, and ${expressUs} us with Express.`
   return [wrapText(caption), ...tables, wrapText(cost)]
 }
@@ -290,10 +290,10 @@ function renderPool(results: Results): string[] {
   const { rounds, seconds } = results.plan.pool
   const head = [
     'Load',
-    'Kids, default / fixed',
+    'Kids, auto / fixed',
     'Throughput ratio',
     'Memory ratio',
-    'Failed, default / fixed',
+    'Failed, auto / fixed',
   ]
   const rows = poolLoads.map(({ title }) => {
     const pool = new Series(results, 'pool', title, 'default')

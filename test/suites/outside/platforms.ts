@@ -31,7 +31,11 @@ interface Variant {
 
 const app = `${folder}/app.cjs`
 const plain: Variant = { name: 'plain', title: 'an app', args: ['--kids', '2', app] }
-const cluster: Variant = { name: 'cluster', title: 'an app that forks', args: [app, 'cluster'] }
+const cluster: Variant = {
+  name: 'cluster',
+  title: 'an app that forks',
+  args: ['--kids', 'auto', app, 'cluster'],
+}
 const restricted: Variant = {
   name: 'restricted',
   title: 'a user without a name, with a read-only root and /tmp',

@@ -97,8 +97,8 @@ export async function testProgram(
     CI: 'true',
     NO_UPDATE_CHECK: '1',
   }
-  // A program that forks decides the number of its workers.
-  const size = program.forks ? [] : ['--kids', '2']
+  // A program that forks decides the number of its workers. With `auto`, its releases overlap.
+  const size = ['--kids', program.forks ? 'auto' : '2']
   const flags = ['--no-config', ...size, '--ready-timeout', '60s', ...(program.flags ?? [])]
   const env = { ...process.env, ...quietEnv, ...program.env, PORT: `${port}` }
   const argv = [process.execPath, cliPath, ...flags, program.file, ...args]

@@ -1,4 +1,4 @@
-/** Compares the default pool with the best fixed one, in a load test of a server that has just started. */
+/** Compares `--kids auto` with the best fixed pool, in a load test of a new server. */
 
 import { availableParallelism } from 'node:os'
 import type { Bench } from '../bench.js'
