@@ -78,10 +78,10 @@ export function findReasonNotToStart({ options, origins }: Configuration): strin
 
 /**
  * Checks what can be checked without a kid, for an app that must not run: its files, its
- * directories and its user.
+ * directories and its user. Returns lines of advice, possibly none.
  * @throws UsageError, KidError
  */
-export function checkWithoutStarting(options: Options): void {
+export function checkWithoutStarting(options: Options): string {
   checkCreatedFiles(options)
   identityOf(options)
   // This reads the env files.
@@ -92,6 +92,7 @@ export function checkWithoutStarting(options: Options): void {
   const flags = collectNodeFlags(options).map(({ name }) => name)
   const problem = 'path' in serves ? checkAppEntryFile(serves.path, flags) : undefined
   if (problem !== undefined) throw new KidError(problem)
+  return describeDegradations(options, probeHost(process.pid))
 }
 
 function checkCreatedFiles(options: Options): void {

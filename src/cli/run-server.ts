@@ -87,24 +87,20 @@ export async function runServer(
     './check.js'
   )
   const reasonNotToStart = findReasonNotToStart(configuration)
-  if (reasonNotToStart !== undefined) {
-    checkWithoutStarting(configuration.options)
+  // Scripts compare the line on stdout. Advice for people goes to stderr.
+  if (reasonNotToStart === undefined) {
+    const advice = await checkConfiguration(configuration.explicitOptions, configuration.options)
+    process.stdout.write('configuration and handler are valid\n')
+    if (configuration.options.listen.length === 0)
+      process.stderr.write('the app was started once in a kid, and then shut down gracefully\n')
+    process.stderr.write(advice)
+  } else {
+    const advice = checkWithoutStarting(configuration.options)
     process.stdout.write('configuration is valid\n')
     process.stderr.write(
-      `checked the options and their files, but the app was not started, because ${reasonNotToStart}\n`,
+      `checked the options and their files, but the app was not started, because ${reasonNotToStart}\n${advice}`,
     )
-    return exitCodes.stopped
   }
-  const memoryAdvice = await checkConfiguration(
-    configuration.explicitOptions,
-    configuration.options,
-  )
-  // Scripts compare this line on stdout. Advice for people goes to stderr.
-  process.stdout.write('configuration and handler are valid\n')
-  if (configuration.options.listen.length === 0) {
-    process.stderr.write('the app was started once in a kid, and then shut down gracefully\n')
-  }
-  process.stderr.write(memoryAdvice)
   const { stopDelay, stopTimeout } = configuration.options
   if (stopDelay !== undefined) {
     const maxStopSeconds = (stopDelay + stopTimeout) / 1_000

@@ -108,7 +108,7 @@ test('limited host: --check prints what is degraded, and still exits with 0', {
   const host = hostWith(t, 'zero-tcp-info no-ipv6 no-pidfd no-memfd own-credentials')
   const run = new CliRun(t, ['--check', '--slow-after', '1s', '--shed-after', '1m', app], host)
   t.equal(await run.end(t), 0)
-  t.equal(run.stdout, 'configuration and handler are valid\n')
+  t.equal(run.stdout, 'configuration is valid\n')
   for (const cause of ['TCP_INFO', 'IPv6', 'pidfd_open', 'SO_PEERCRED']) {
     t.match(run.stderr, new RegExp(`^degraded on this host: ${cause} [^:]+: \\w`, 'm'))
   }

@@ -52,6 +52,8 @@ export class ForkingServer {
       this.deploy.path('control'),
       '--pick',
       'fair',
+      // Old and new units overlap, unless a test asks for one copy.
+      ...(flags.includes('--single') ? [] : ['--single=off']),
       ...flags,
       'server.cjs',
     ]
