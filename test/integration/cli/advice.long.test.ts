@@ -25,7 +25,7 @@ test('a mistyped command writes nothing into the log of the running server', asy
 
 test('a bare word still runs an app without its extension, or waits with --retry-start', async (t) => {
   const account = new Account(t, { 'server.js': appSource })
-  await account.output(['--check', 'server'])
+  await account.output(['--check', '--kids', '1', 'server'])
   const run = account.start('--retry-start --retry-delay 10ms --listen 0 --kids 1 later'.split(' '))
   await run.logged(/later does not exist/)
   account.write('later.js', appSource)

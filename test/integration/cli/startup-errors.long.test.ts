@@ -147,14 +147,24 @@ test('--check rejects what cannot be served, with the same message and exit code
       )
     }
   }
+  // An app that runs as one copy is not started.
+  const pool = ['--kids', 'auto']
   await assertRejected(2, usageErrors)
   await assertRejected(3, { ...handlerErrors, ...(noTypes ? typeScriptErrors : {}) }, ['--handler'])
   // Without --listen, the program is first run to discover its addresses.
-  await assertRejected(3, { ...notAProgramErrors, ...thrownErrors, ...programErrors })
-  await assertRejected(3, { ...notAProgramErrors, ...thrownErrors }, ['--listen', '127.0.0.1:0'])
-  await assertRejected(4, {
-    './away.cjs': /^cannot listen on 192\.0\.2\.1:8000: this machine has no /,
-  })
+  await assertRejected(3, { ...notAProgramErrors, ...thrownErrors, ...programErrors }, pool)
+  await assertRejected(3, { ...notAProgramErrors, ...thrownErrors }, [
+    ...pool,
+    '--listen',
+    '127.0.0.1:0',
+  ])
+  await assertRejected(
+    4,
+    {
+      './away.cjs': /^cannot listen on 192\.0\.2\.1:8000: this machine has no /,
+    },
+    pool,
+  )
 })
 
 test('CLI: a failed start prints one line', async (t) => {

@@ -152,6 +152,8 @@ async function runBlock(t: Test, { page, text }: CodeBlock): Promise<string> {
     ...process.env,
     PATH: `${srvFolder}/node_modules/.bin:${process.env.PATH}`,
     NODE_OPTIONS: '',
+    // Otherwise `--check` would not load an app.
+    PREFORKD_SINGLE: 'off',
   }
   const shell = new CliRun(t, [script], { node: 'sh', program: '-c', cwd: srvFolder, env })
   const code = await withTimeout(shell.ended, 'the block to end', blockTimeoutMs).catch(String)

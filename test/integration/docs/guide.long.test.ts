@@ -92,7 +92,7 @@ const followUps: Readonly<Record<string, (t: Test, reader: Reader) => Promise<vo
     const page = readPage('docs/monitoring.md')
     const metrics = await reader.type('curl -s http://127.0.0.1:8001/metrics')
     for (const [name] of page.matchAll(/preforkd_\w+/g)) t.match(metrics, `# TYPE ${name} `, name)
-    await reader.type('preforkd --check --import ./metrics.mjs server.js')
+    await reader.type('preforkd --check --kids 1 --import ./metrics.mjs server.js')
   },
   async 'proxies.md'(t, reader) {
     const page = readPage('docs/proxies.md')

@@ -67,7 +67,7 @@ test('top header: each kind of problem is shown with its own text and color', as
   // biome-ignore format: a table
   for (const [changes, expected] of [
     [{ name: '', phase: 'parked', ...overloaded }, '<bold:preforkd>  <late:Parked: '],
-    [overloaded, /<lost:Overloaded>.*: all kids are busy.*<lost:0 waiting>/s],
+    [overloaded, /<lost:Overloaded>.*: connections had to wait.*<lost:0 waiting>/s],
     [{ ...overloaded, newestFirst: true }, '<lost:overloaded for 3s: clients are giving up'],
     [{ overloadToldSince: now - 4_000 }, 'overloaded for 4s'],
     [{ ...overloaded, findings: [finding('memory', 'bad', 'Full')] }, /<lost:Full>.*<lost:memory>/s],

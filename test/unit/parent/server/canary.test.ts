@@ -36,7 +36,7 @@ test('validateReloadMode: rejects unknown keys, a wrong type, and force with a c
     t.doesNotThrow(() => validateReloadMode(mode as ReloadMode), JSON.stringify(mode))
   }
   for (const [mode, message] of [
-    [{ froce: true }, /accepts only force and canary, not froce/],
+    [{ froce: true }, /accepts only force, strict and canary, not froce/],
     [{ force: 'yes' }, /force must be true or false/],
     [{ force: true, canary: '1m' }, /cannot be combined/],
   ] as const) {

@@ -94,7 +94,7 @@ test('reload error: names an address that the app opens, but that listen lacks',
     [{ listen: 'program' }, ':::4000', false],
     [{ listen: 'off' }, ':::4000', false],
   ] as const) {
-    const message = reloadErrorWith(parseOptions({ app: 'a.js', ...changes }), [
+    const message = reloadErrorWith(parseOptions({ app: 'a.js', single: 'off', ...changes }), [
       `preforkd kid: a.js failed: Error: listen EADDRINUSE: address already in use ${address}, at a.js:1`,
     ])
     t.equal(

@@ -1,4 +1,4 @@
-/** An app's default pool under simulated loads. */
+/** An app's autoscaling pool under simulated loads. */
 
 import { test } from 'tap'
 import { buildScenario } from '../../../../src/tools/simulate/scenarios.js'
@@ -13,7 +13,9 @@ interface Load {
 
 async function simulate({ cores, rate, service, seconds }: Load, options = {}) {
   const flags = { cores: `${cores}`, rate: `${rate}/s`, service, clients: `${rate * seconds}` }
-  const readConfiguration = async () => ({ explicitOptions: { app: 'a.js', ...options } })
+  const readConfiguration = async () => ({
+    explicitOptions: { app: 'a.js', single: 'off', ...options },
+  })
   const { samples, unservedCount } = runScenario(await buildScenario(flags, '/', readConfiguration))
   return {
     unservedCount,

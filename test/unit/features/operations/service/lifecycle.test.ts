@@ -165,7 +165,7 @@ test('Service: notifies systemd of RELOADING until the last reload settles or a 
   takeNotifications()
   const finishReload = server.hold('reloadNow')
   const reloaded = service.reload()
-  await t.rejects(service.reload({ unknown: 1 } as never), /accepts only force and canary/)
+  await t.rejects(service.reload({ unknown: 1 } as never), /accepts only force, strict and canary/)
   server.emit('canary', { durationMs: 0 })
   t.strictSame(takeNotifications(), ['RELOADING', 'RELOADING'])
   server.emit('canary', { durationMs: 1 })
