@@ -44,7 +44,6 @@ const skippedBlocks: readonly [beginning: RegExp, why: string][] = [
     /^(some-supervisor|nvm|start_server|sudo|journalctl|docker|kubectl|heroku|fly|echo 'set server|haproxy -W) ?/,
     'needs a program that is not installed',
   ],
-  [/^preforkd .*--inspect-kids$/, 'debugging.long.test.ts connects to a debugger'],
   [/^(npx esbuild|module\.exports)/, 'npm run suite -- recipes runs it'],
   [/^preforkd --listen 'fcgi=/, 'needs fcgiwrap'],
   [/^preforkd .*--tls-cert/, 'needs a certificate; tls.long.test.ts makes some'],
@@ -59,7 +58,7 @@ const skippedBlocks: readonly [beginning: RegExp, why: string][] = [
     'examples.long.test.ts runs the examples',
   ],
   [
-    /^preforkd (list|ctl|top|status)/,
+    /^preforkd (list|ctl|top|status|reload)/,
     'asks a server that runs, as test/integration/cli/ctl.long.test.ts does',
   ],
   [/^(ssh|curl) /, 'asks a server that runs, as test/integration/admin does'],
