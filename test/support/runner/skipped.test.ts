@@ -18,7 +18,7 @@ const allowedRootChecks: Readonly<Record<string, string>> = {
   'support/runner/posix.mjs': 'an ordinary user needs a user namespace to hide /proc',
   'support/runner/pid-namespace.mjs': 'only root needs to be confined',
   'suites/faults/requirements.ts': 'it decides which fault rows are skipped',
-  'integration/admin/page.long.test.ts': 'Chromium needs a flag as root',
+  'integration/admin/browser.ts': 'Chromium needs a flag as root',
   'unit/features/monitoring/logs/log-file.test.ts':
     'skips one test as root, and one as another user',
   'suites/sessions/socket-io.ts': 'Chromium needs a flag as root',

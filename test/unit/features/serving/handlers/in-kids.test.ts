@@ -68,7 +68,7 @@ test('handler module: fails to load if the build lacks its protocol, and is not 
   t.equal(attach(appKid as KidProcess), undefined)
 })
 
-test('preload: with the option on, the parent warns when it is ready that kids are not copies', async (t) => {
+test('preload: with the option on, the parent warns when it is ready that each kid loads the handler', async (t) => {
   for (const [preload, count] of [
     ['on', 1],
     ['off', 0],
@@ -79,6 +79,6 @@ test('preload: with the option on, the parent warns when it is ready that kids a
       options: { preload },
     } as unknown as ServerView)
     Reflect.apply(feature.onReady as () => void, feature, [])
-    t.equal(lines.filter((line) => line.startsWith('warn: kids are not copies')).length, count)
+    t.equal(lines.filter((line) => line.startsWith('warn: each kid loads the handler')).length, count)
   }
 })

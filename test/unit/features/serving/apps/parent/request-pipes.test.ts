@@ -96,13 +96,13 @@ test('sendRequestSync: returns a reply of any length, or undefined if the parent
   t.equal(requestWithReply(t, ''), undefined)
 })
 
-test('parseListenerRequest: accepts only valid listen, export, close and free requests', async (t) => {
-  t.strictSame(['listen 80', 'export a b', 'close 0', 'free 999999'].map(parseListenerRequest), [
+test('parseListenerRequest: accepts only valid listen, close and free requests', async (t) => {
+  t.strictSame(['listen 80', 'listen a b', 'close 0', 'free 999999'].map(parseListenerRequest), [
     { type: 'listen', address: '80' },
-    { type: 'export', address: 'a b' },
+    { type: 'listen', address: 'a b' },
     { type: 'close', listener: 0 },
     { type: 'free', listener: 999_999 },
   ])
-  const invalid = ['', 'listen', 'open 1', 'close a', 'close -1', 'free 1000000']
+  const invalid = ['', 'listen', 'export 1', 'close a', 'close -1', 'free 1000000']
   t.strictSame(invalid.filter(parseListenerRequest), [])
 })
