@@ -403,7 +403,11 @@ test("canary: repeated crashes fail the reload, with the last kid's exit and err
 
 for (const [reloadStep, release, result] of [
   ['all', 'a', 'rolled back to a; current was not changed'],
-  [0, 'b', 'generation 2 keeps serving: there is no automatic rollback when the old kids exit first'],
+  [
+    0,
+    'b',
+    'generation 2 keeps serving: there is no automatic rollback when the old kids exit first',
+  ],
 ] as const) {
   test(`reload check: with reloadStep ${reloadStep}, a failing release leaves ${release} serving`, async (t) => {
     const site = await startSite(t, { reloadStep })

@@ -79,6 +79,9 @@ test('preload: with the option on, the parent warns when it is ready that each k
       options: { preload },
     } as unknown as ServerView)
     Reflect.apply(feature.onReady as () => void, feature, [])
-    t.equal(lines.filter((line) => line.startsWith('warn: each kid loads the handler')).length, count)
+    t.equal(
+      lines.filter((line) => line.startsWith('warn: each kid loads the handler')).length,
+      count,
+    )
   }
 })
