@@ -14,7 +14,7 @@ interface Load {
 async function simulate({ cores, rate, service, seconds }: Load, options = {}) {
   const flags = { cores: `${cores}`, rate: `${rate}/s`, service, clients: `${rate * seconds}` }
   const readConfiguration = async () => ({
-    explicitOptions: { app: 'a.js', single: 'off', ...options },
+    explicitOptions: { app: 'a.js', single: 'off' as const, ...options },
   })
   const { samples, unservedCount } = runScenario(await buildScenario(flags, '/', readConfiguration))
   return {
