@@ -99,6 +99,7 @@ const impureGlobals = new Set([
 
 /** The only files that may name a socket's private `_handle`. */
 const usersOfSocketHandle = new Set([
+  // Nothing public gives the descriptor of an app's outbound socket.
   'features/serving/apps/system/own-backlog.ts',
   // Only libuv knows how much of a large write a Unix socket has taken.
   'features/serving/sockets/transfer-progress.ts',
