@@ -57,6 +57,7 @@ const skippedBlocks: readonly [beginning: RegExp, why: string][] = [
     /^(\$|node examples|npx preforkd .*examples|npx preforkd --program|cc )/,
     'examples.long.test.ts runs the examples',
   ],
+  [/^(node .*examples\/memcached|printf 'set |STORED)/, 'memcached-example.long.test.ts runs it'],
   [
     /^preforkd (list|ctl|top|status|reload)/,
     'asks a server that runs, as test/integration/cli/ctl.long.test.ts does',
