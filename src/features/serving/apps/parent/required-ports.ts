@@ -104,7 +104,7 @@ export class RequiredPorts implements ParentFeature, PortGuard {
   describeWaitOf(number: KidNumber): string | undefined {
     const kid = number === this.#firstKid ? this.#parent.state.kids.get(number) : undefined
     const ports = kid === undefined ? [] : this.#portsOf(kid)
-    const missing = this.#knownPorts.filter((port) => !ports.includes(port))
+    const missing = this.#missingFrom(ports)
     return ports.length > 0 && missing.length > 0 ? describeMissingPorts(missing) : undefined
   }
 
@@ -177,7 +177,10 @@ export class RequiredPorts implements ParentFeature, PortGuard {
   }
 
   get #missing(): Port[] {
-    const open = this.#upKids.flatMap((kid) => this.#portsOf(kid))
+    return this.#missingFrom(this.#upKids.flatMap((kid) => this.#portsOf(kid)))
+  }
+
+  #missingFrom(open: readonly Port[]): Port[] {
     return this.#knownPorts.filter((port) => !open.includes(port))
   }
 
