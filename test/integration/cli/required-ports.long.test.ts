@@ -101,7 +101,7 @@ test('required ports', async (t) => {
 
   for (const flags of [[], listed])
     void t.test(
-      `one copy: a second attempt fails too, and a rollback mends it [${flags}]`,
+      `one copy: a second attempt fails too, and a rollback fixes it [${flags}]`,
       async (t) => {
         const site = await startSite(t, both, [...single, '--ready-timeout', '4s', ...flags])
         for (const name of ['first', 'second']) {
