@@ -1,7 +1,7 @@
 /**
- * `npm run bench`: measures the figures of docs/reference/performance.md, and writes them there.
- * `measure` has a benchmark for each section, which yields plain data (results.ts), and `render`
- * turns that data into Markdown and SVG.
+ * `npm run bench`: measures the tables of docs/dev/benchmarks.md, and writes them there and into
+ * the pages that quote them. `measure` has a benchmark for each section, which yields plain data
+ * (results.ts), and `render` turns that data into Markdown and SVG.
  */
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -31,13 +31,8 @@ import { measureFirstSeconds, measureThroughput } from './measure/throughput.js'
 import { repeatOnceIfNoisy } from './noise.js'
 import { installPackages } from './packages.js'
 import { fullPlan, type Plan, quickPlan } from './plan.js'
-import {
-  renderBlocks,
-  renderDatedBlocks,
-  renderPlots,
-  replaceBlocks,
-  updateHeadlines,
-} from './render/page.js'
+import { renderBlocks, renderDatedBlocks, renderPlots, replaceBlocks } from './render/page.js'
+import { renderQuotes } from './render/quotes.js'
 import {
   type Results,
   type SectionName,
@@ -49,7 +44,9 @@ import { workloadNames } from './workloads.js'
 
 const allServers = Object.keys(serverNames) as Server[]
 const resultsFile = '.results/bench.json'
+const tablesPage = 'docs/dev/benchmarks.md'
 const pages = [
+  tablesPage,
   'docs/reference/performance.md',
   'README.md',
   'docs/reference/other-programs.md',
@@ -57,8 +54,9 @@ const pages = [
 ] as const
 
 const usage = `npm run bench                measures all sections,
-                             and rewrites ${pages[0]} and the pages that quote it
+                             and rewrites ${tablesPage} and the pages that quote it
 npm run bench -- --render    rewrites them from ${resultsFile}, without measuring
+npm run bench -- --quote     only copies the figures of its tables into the pages that quote it
 npm run bench -- SECTION     prints one of: ${sectionNames.join(', ')}
 
   --quick         uses the shortest rounds, to check that the benchmarks work
@@ -145,13 +143,14 @@ function readResults(file: string): Results {
   return JSON.parse(readFileSync(path, 'utf8'))
 }
 
-/** Sections that were not measured keep their recorded figures. */
-function writePages(results: Results): void {
-  const blocks = renderBlocks(results, readText('README.md'))
-  const measured = Object.keys(results.sections)
-  const blockNames = ['method', 'headlines', ...measured]
-  for (const page of pages) writeFile(page, replaceBlocks(readText(page), blocks, blockNames))
-  writePlots(results, measured)
+/** Replaces the blocks in `names`, and then all quotes. Other sections keep their figures. */
+function writePages(blocks: Readonly<Record<string, string>>, names: readonly string[]): void {
+  const quotes = renderQuotes(replaceBlocks(readText(tablesPage), blocks, names))
+  for (const page of pages) {
+    const text = replaceBlocks(readText(page), blocks, names)
+    writeFile(page, replaceBlocks(text, quotes, Object.keys(quotes)))
+  }
+  writeFile('docs/herd.svg', drawHerdPlot(readText(tablesPage)))
   console.log(`wrote ${pages.join(', ')}`)
 }
 
@@ -172,10 +171,9 @@ function printSections(results: Results): void {
   for (const section of Object.keys(results.sections)) console.log(`\n${blocks[section]}`)
 }
 
-function writePlots(results: Results, sections: readonly string[]): void {
+function writePlots(results: Results): void {
   for (const [section, svg] of Object.entries(renderPlots(results)))
-    if (sections.includes(section)) writeFile(`docs/reference/${section}.svg`, svg)
-  if (sections.includes('herd')) writeFile('docs/herd.svg', drawHerdPlot(readText(pages[0])))
+    if (section in results.sections) writeFile(`docs/reference/${section}.svg`, svg)
 }
 
 function writeFile(file: string, text: string): void {
@@ -203,6 +201,7 @@ async function run(): Promise<void> {
     allowPositionals: true,
     options: {
       render: { type: 'boolean', default: false },
+      quote: { type: 'boolean', default: false },
       before: { type: 'string' },
       quick: { type: 'boolean', default: false },
       'no-repeat': { type: 'boolean', default: false },
@@ -214,6 +213,7 @@ async function run(): Promise<void> {
     },
   })
   if (values.help) return void process.stdout.write(usage)
+  if (values.quote) return writePages({}, [])
   const sections = positionals.map((name) => parseChoice(name, 'section', sectionNames))
   const servers = values.servers.split(',').map((name) => parseChoice(name, 'server', allServers))
   const workloads = values.workloads
@@ -239,7 +239,9 @@ async function run(): Promise<void> {
       ? readResults(resultsFile)
       : await measure(sectionNames, plan, servers, resultsFile, otherCli)
     printSections(results)
-    writePages(withoutOtherBuild(results))
+    const ownResults = withoutOtherBuild(results)
+    writePages(renderBlocks(ownResults), ['method', ...Object.keys(results.sections)])
+    writePlots(ownResults)
     return reportFailures(results)
   }
   // A file of its own, so that the results of the last full run are kept.
@@ -249,11 +251,9 @@ async function run(): Promise<void> {
     : await measure(sections, plan, servers, file, otherCli)
   printSections(results)
   if (values.write) {
-    const measured = Object.keys(results.sections)
-    const blocks = renderDatedBlocks(withoutOtherBuild(results))
-    for (const page of pages)
-      writeFile(page, updateHeadlines(replaceBlocks(readText(page), blocks, measured), results))
-    writePlots(withoutOtherBuild(results), measured)
+    const ownResults = withoutOtherBuild(results)
+    writePages(renderDatedBlocks(ownResults), Object.keys(results.sections))
+    writePlots(ownResults)
   }
   reportFailures(results)
 }

@@ -1,4 +1,4 @@
-/** Draws docs/herd.svg from the table in performance.md, with the lab's own plotting code. */
+/** Draws docs/herd.svg from the benchmark's table, with the lab's own plotting code. */
 
 import { drawLinePlot, type Series } from '../../src/tools/herd/show/plots/line-plot.js'
 import { renderSvg } from '../../src/tools/herd/show/plots/plot.js'
@@ -12,12 +12,12 @@ const servers = [
 ] as const
 
 /** The context switches of each Node.js server, by number of kids. */
-export function readHerdSeries(performancePage: string): Series[] {
+export function readHerdSeries(page: string): Series[] {
   const head = 'Switches, by workers'
-  const lines = performancePage.slice(performancePage.indexOf(`| ${head} `)).split('\n')
+  const lines = page.slice(page.indexOf(`| ${head} `)).split('\n')
   const figuresOf = (title: string) => {
     const row = lines.find((line) => line.startsWith(`| ${title} `))
-    if (row === undefined) throw new Error(`performance.md has no row ${title}`)
+    if (row === undefined) throw new Error(`the table of the herd has no row ${title}`)
     return row.split('|').slice(2, -1).map(Number)
   }
   const kidCounts = figuresOf(head)
@@ -28,8 +28,8 @@ export function readHerdSeries(performancePage: string): Series[] {
   }))
 }
 
-export function drawHerdPlot(performancePage: string): string {
-  const series = readHerdSeries(performancePage)
+export function drawHerdPlot(page: string): string {
+  const series = readHerdSeries(page)
   const kidCounts = series[0]?.points.map(([kids]) => kids)
   const plot = drawLinePlot({
     title: 'preforkd and the two modes of node:cluster',

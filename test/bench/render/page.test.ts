@@ -1,21 +1,14 @@
 /** Tests how the results of the benchmarks become tables and plots. */
 
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { test } from 'tap'
-import { root } from '../../docs-generator/pages.js'
+import { readText } from '../../docs-generator/pages.js'
 import { clientTables, rowScenario } from '../classic-servers.js'
 import { maxNoise } from '../noise.js'
 import { fullPlan, quickPlan } from '../plan.js'
 import { type Figures, type Results, type Sample, type Server, sectionNames } from '../results.js'
 import { memoryServers } from '../scenarios.js'
-import {
-  renderBlocks,
-  renderDatedBlocks,
-  renderPlots,
-  replaceBlocks,
-  updateHeadlines,
-} from './page.js'
+import { renderBlocks, renderDatedBlocks, renderPlots, replaceBlocks } from './page.js'
+import { renderQuotes } from './quotes.js'
 
 const sample = (scenario: string, server: Server, figures: Figures, round = 0): Sample => ({
   scenario,
@@ -53,7 +46,7 @@ const results: Results = {
     startedAt: '2026-01-02T03:04:05.000Z',
     cpuModel: 'Chip\u00ae 9',
     cpuCount: 2,
-    versions: { 'Node.js': '22.1.0' },
+    versions: { 'Node.js': '22.1.0', preforkd: '1.10.0' },
   },
   plan: fullPlan,
   sections: {
@@ -80,9 +73,8 @@ const results: Results = {
         failed: 0,
       }),
       ...[1.5, 31, 2].map((p90Ms, round) =>
-        sample('4 nginx workers, by round', 'preforkd', { p90Ms, delayedShare: round / 10 }, round),
+        sample('4 nginx workers, by round', 'preforkd', { p90Ms }, round),
       ),
-      sample('4 nginx workers, busy machine, by round', 'preforkd', { delayedShare: 0.3 }),
       sample('4 nginx workers, busy machine', 'preforkd', { delayedShare: 0.25 }),
       sample('4 nginx workers', 'watt', { p50Ms: 1, p90Ms: 30, p99Ms: 1_234.5, failed: 3 }),
     ),
@@ -100,6 +92,7 @@ const results: Results = {
         p50Ms: 12,
       }),
       sample('200 requests/s', 'cluster-rr', { cpuUs: 600 }),
+      sample('200 requests/s', 'inherit', { cpuUs: 650 }),
     ),
     'log-lines': section(
       sample('Text', 'preforkd', { supervisorUs: 10, cpuUs: 15 }),
@@ -111,7 +104,8 @@ const results: Results = {
       ...rounds('default', [18_000, 36_000, 27_000]),
       ...rounds('cluster-none', [20_000, 40_000, 30_000, 10_000, 50_000]),
       ...rounds('watt', [undefined, 10_000]),
-      sample('Express, new connections', 'preforkd', { cpuUs: 298.4 }),
+      sample('Express, new connections', 'preforkd', { cpuUs: 298.4, perSecond: 9_000 }),
+      sample('Express, keep-alive', 'preforkd', { perSecond: 28_000 }),
     ),
     pool: section(
       sample('Blocks for 30 ms', 'default', { kids: 12, perSecond: 400, totalMb: 150, failed: 0 }),
@@ -119,6 +113,7 @@ const results: Results = {
     ),
     fresh: section(sample('hello', 'preforkd', { perSecond: 1_500 })),
     classic: section(
+      sample('Preforked workers: Blocking handler', 'preforkd', { perSecond: 15_000 }),
       sample('A process per connection: tcpserver', 'tcpserver', { perSecond: 2_000, failed: 0 }),
       sample('A process per connection: Array', 'preforkd', { perSecond: 1_500, failed: 3 }),
       sample('A process per connection: Array, `--kids 2 --slots 4`', 'preforkd', { perSecond: 9 }),
@@ -136,6 +131,7 @@ const results: Results = {
       sample('10,000 other connections: `maxPerClient: 8`', 'preforkd', { perSecond: 2_000 }),
     ),
     memory: section(
+      sample('express', 'preforkd', { supervisorMb: 25, workerMb: 37 }),
       sample('express', 'watt', { startMb: 300.4, peakMb: 410, totalMb: 350, supervisorMb: null }),
       ...[32, 64, 16].map((youngMb, round) =>
         sample('express', 'pm2', { totalMb: 150 + youngMb, youngMb, restMb: 150 }, round),
@@ -162,12 +158,20 @@ const results: Results = {
 }
 const emptyResults: Results = { ...results, sections: {} }
 
+const tablesPage = readText('docs/dev/benchmarks.md')
+
+/** The blocks of a run, and the quotes that follow from them. */
+function renderAll(run: Results): Record<string, string> {
+  const blocks = renderBlocks(run)
+  return { ...blocks, ...renderQuotes(replaceBlocks(tablesPage, blocks)) }
+}
+
 /** Removes the padding of tables and the line breaks of prose. */
 const collapseSpaces = (text = '') => text.replaceAll(/\s+/g, ' ')
 
 const expectations: readonly [block: string, title: string, text: string][] = [
   ['method', 'the date and the duration', 'on 2026-01-02 and took 18 min'],
-  ['method', 'the machine, in ASCII', '2 CPU cores (Chip 9). It used Node.js 22.1.0.'],
+  ['method', 'the machine, in ASCII', '2 CPU cores (Chip 9). It used Node.js 22.1.0,'],
   ['method', 'the bounds for noise', 'other programs 5%, steal time 5%, late timers 2%.'],
   ['overload', 'the capacity', 'The capacity is 46.5 requests/s'],
   ['overload', 'a server that copes', '| preforkd | - | - | - | 87%, 123 ms | 0.4 s |'],
@@ -205,7 +209,6 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ],
   ['memory', 'a server without worker processes', '| Watt | 300 | 410 | 350 | - | - |'],
   ['memory', 'the young generations apart', '| pm2 | 166-214 | 32 | 16-64 | 150 |'],
-  ['latency', 'the same rounds on a busy machine', 'from 0% to 30% for preforkd'],
   ['distant', 'a download', '| TCP handler | 1.20 | 0.80 (0.80-0.80) |'],
   ['per-client-headline', 'the cost', '500 us with `maxPerClient`, and 200 us without'],
   ['classic-headline', 'the best pool', '`--kids 4 --slots 4`, with 10 connections/s'],
@@ -228,10 +231,24 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ['headlines', 'a new connection', 'at full load | 298 | - | - | - | - |'],
   ['headlines', 'settled memory', 'Express workers | - | - | - | 182 | 350 |'],
   ['headlines', 'peak memory', 'Peak memory in MB | - | - | - | - | 410 |'],
+  ['headlines', 'an inherited stdout', 'inherit` | 650 | 600 | - | - | - |'],
+  ['headlines', 'one origin', 'The figures are from preforkd 1.10.0, on 2 CPU cores (Chip 9).'],
+  ['results', 'a headline', 'Requests lost in 10 s to a release that answers 500 | 12 |'],
+  [
+    'results',
+    'throughput',
+    'keep-alive | 28,000 | - | - | - | - | | The same on new connections | 9,000',
+  ],
+  ['results', 'a light load', 'light load | 457 | 400 | - | - | - |'],
+  ['results', 'the start', 'listen | - | - | - | 1.23 | - |'],
+  ['log-lines-quote', 'the flood', 'logged 30,000 JSON lines'],
+  ['classic-quote', 'a blocking handler', 'served 15,000 echo connections'],
+  ['memory-quote', 'each process', 'at 25 MB (PSS), and each kid at 37 MB'],
+  ['herd-quote', 'context switches', '| preforkd | - | 4.26 | - |'],
 ]
 
 void test('bench rendering: each block shows the figures of its samples', async (t) => {
-  const blocks = renderBlocks(results)
+  const blocks = renderAll(results)
   for (const [block, title, text] of expectations)
     t.match(collapseSpaces(blocks[block]), text, `${block}: ${title}`)
   t.notMatch(blocks.method, 'Warning')
@@ -277,7 +294,7 @@ void test('bench rendering: failed requests have a column only if the servers di
         failed: server === 'watt' ? failedInWatt : 0,
       }),
     )
-    const { memory, headlines } = renderBlocks({
+    const { memory, headlines } = renderAll({
       ...results,
       sections: { memory: section(...samples) },
     })
@@ -307,10 +324,11 @@ void test('bench rendering: the verdict of a control goes with every copy of its
     [{ noise: { ...maxNoise, steal: 0.2 } }, /Unresolved.* steal time 20.0%/, ' **unresolved**'],
   ] as const) {
     const memory = { ...section(sample('express', 'watt', { peakMb: 410 })), ...control }
-    const blocks = renderBlocks({ ...results, sections: { memory, herd: memory } })
+    const blocks = renderAll({ ...results, sections: { memory, herd: memory } })
     t.match(collapseSpaces(blocks.memory), text)
     t.match(collapseSpaces(blocks.headlines), `Peak memory in MB${mark} | - | - | - | - | 410 |`)
-    t.equal(blocks['herd-headline']?.includes('Unresolved'), mark !== '')
+    for (const name of ['herd-headline', 'memory-quote'])
+      t.equal(blocks[name]?.includes('Unresolved'), mark !== '', name)
   }
 })
 
@@ -341,7 +359,7 @@ const flawedRuns: readonly [title: string, changes: Partial<Results>, warning: s
 
 void test('bench rendering: the page and the README warn about a flawed run', async (t) => {
   for (const [title, changes, warning] of flawedRuns) {
-    const { method, headlines } = renderBlocks({ ...results, ...changes })
+    const { method, headlines } = renderAll({ ...results, ...changes })
     t.match(collapseSpaces(method), warning, title)
     t.match(collapseSpaces(headlines), warning, title)
   }
@@ -349,7 +367,7 @@ void test('bench rendering: the page and the README warn about a flawed run', as
 
 void test('bench rendering: missing figures never show as NaN, in a table or a plot', async (t) => {
   for (const each of [results, emptyResults]) {
-    for (const [name, text] of Object.entries({ ...renderBlocks(each), ...renderPlots(each) }))
+    for (const [name, text] of Object.entries({ ...renderAll(each), ...renderPlots(each) }))
       t.notMatch(text, /NaN|undefined|null|Infinity/, name)
   }
 })
@@ -373,46 +391,45 @@ void test('bench rendering: only the text between the markers is replaced', asyn
   t.throws(() => replaceBlocks(page, { x: '' }), /no benchmark writes the block y/)
 })
 
-void test('bench rendering: performance.md and the README have a marker for every generated block', async (t) => {
+void test('bench rendering: the pages have a marker for every generated block', async (t) => {
   const blocksIn = (page: string) =>
-    readFileSync(join(root, page), 'utf8').match(/(?<=^<!-- Made by npm run bench: )[\w-]+/gm)
-  t.strictSame(blocksIn('docs/reference/performance.md'), ['method', ...sectionNames])
+    readText(page).match(/(?<=^<!-- Made by npm run bench: )[\w-]+/gm)
+  t.strictSame(blocksIn('docs/dev/benchmarks.md'), ['method', ...sectionNames])
+  t.strictSame(
+    blocksIn('docs/reference/performance.md'),
+    Object.keys(renderQuotes(tablesPage)).filter((name) => name !== 'headlines'),
+  )
   t.strictSame(blocksIn('README.md'), ['herd-headline', 'headlines'])
   t.strictSame(blocksIn('docs/reference/other-programs.md'), ['classic-headline'])
   t.strictSame(blocksIn('docs/reference/client-limits.md'), ['per-client-headline'])
 })
 
-void test('bench rendering: a run of one section replaces only its rows in the README', async (t) => {
-  const readme = replaceBlocks(
-    'a\n<!-- Made by npm run bench: headlines. Do not edit. -->\n<!-- end -->\n| b |\n',
-    renderBlocks(results),
-  )
-  const memory = section(
-    sample('express', 'watt', { peakMb: 533, totalMb: 350 }),
-    sample('express', 'pm2', { totalMb: 182, youngMb: 32 }),
-  )
-  t.match(readme, ' 410 ')
-  t.equal(
-    updateHeadlines(readme, { ...results, sections: { memory } }),
-    readme.replace(' 410 ', ' 533 '),
-  )
+void test('bench rendering: the quotes are up to date (fix: npm run bench -- --quote)', async (t) => {
+  const quotes = renderQuotes(tablesPage)
+  for (const page of ['README.md', 'docs/reference/performance.md'])
+    t.equal(readText(page), replaceBlocks(readText(page), quotes, Object.keys(quotes)), page)
 })
 
-void test('bench rendering: an interrupted run keeps the README row of a section that it lacks', async (t) => {
-  const marker = '<!-- Made by npm run bench: headlines. Do not edit. -->\n<!-- end -->\n'
-  const readme = replaceBlocks(marker, renderBlocks(results))
-  const { deploys: _, ...sections } = results.sections
-  t.match(
-    collapseSpaces(renderBlocks({ ...results, sections }, readme).headlines),
-    'answers 500 | 12 |',
+void test('bench rendering: a run of one section changes only its rows, and names its origin', async (t) => {
+  const fullRun = replaceBlocks(tablesPage, renderBlocks(results))
+  const blocks = renderDatedBlocks({
+    ...results,
+    environment: {
+      ...results.environment,
+      cpuModel: 'Other(R) 7',
+      versions: { preforkd: '1.9.0' },
+    },
+    sections: { memory: section(sample('express', 'watt', { peakMb: 533 })) },
+  })
+  const headlines = collapseSpaces(
+    renderQuotes(replaceBlocks(fullRun, blocks, ['memory'])).headlines,
   )
+  t.match(headlines, /answers 500 \| 12 \|.* 533 \| The figures come from different runs/)
+  t.match(headlines, '1.9.0 and 1.10.0, on 2 CPU cores (Chip 9) or 2 CPU cores (Other(R) 7).')
 })
 
-void test('bench rendering: the README has the headline rows in the order of a new run', async (t) => {
-  // A partial run keeps the other rows by their position.
-  const titlesIn = (text = '') => text.match(/(?<=^\| )[A-Za-z].*?(?= +[|*])/gm) ?? []
-  const readme = readFileSync(join(root, 'README.md'), 'utf8')
-  const titles = titlesIn(readme.split('bench: headlines.')[1]?.split('<!-- end -->')[0])
-  t.equal(titles.length, 1 + 11)
-  t.strictSame(titles, titlesIn(renderBlocks(results).headlines))
+void test('bench rendering: a figure without its machine is not quoted', async (t) => {
+  const memory = 'Measured separately, on 2026-01-02 with preforkd 1.9.0.\n'
+  const page = replaceBlocks(tablesPage, { memory }, ['memory'])
+  t.throws(() => renderQuotes(page), /the section memory does not name its machine/)
 })

@@ -20,7 +20,6 @@ import {
   overloadRoutes,
   poolClientCount,
   poolLoads,
-  type Route,
   rateScenario,
   releases,
   roundsScenario,
@@ -117,26 +116,7 @@ function renderLatency(results: Results): string[] {
   )
   const caption = `After ${settleSeconds} s of load to settle, the servers
     take turns in rounds of ${seconds} s. The percentiles are those of all rounds together.`
-  const effects = allLatencyRoutes.flatMap((route) => describeBusyMachine(results, route))
-  return [wrapText(caption), ...tables, ...effects]
-}
-
-/** Compares only the rounds that both routes have, because their arrivals are the same. */
-function describeBusyMachine(results: Results, route: Route): string[] {
-  const { quietRoute, servers } = route
-  if (quietRoute === undefined) return []
-  const changes = servers.map((server) => {
-    const sharesOf = (each: Route) =>
-      new Series(results, 'latency', roundsScenario(each), server).values('delayedShare')
-    const busy = sharesOf(route)
-    const [from, to] = [sharesOf(quietRoute).slice(0, busy.length), busy].map((shares) =>
-      formatPercent(shares.reduce((sum, share) => sum + share, 0) / shares.length),
-    )
-    return `from ${from} to ${to} for ${serverNames[server]}`
-  })
-  const text = `${quietRoute.title}: in the rounds with the same arrivals, the busy machine takes
-    the delayed share ${changes.join(', ')}.`
-  return [wrapText(text)]
+  return [wrapText(caption), ...tables]
 }
 
 /** What the clients of a deploy got in its last second. */

@@ -36,8 +36,8 @@ t.test('README: the app serves, reloads and stops', options, async (t) => {
 
 t.test('README: the handler serves, from the command and from the library', options, async (t) => {
   const reader = await createReader(t)
-  const [startCommand = '', connect = ''] = commandsUnder('preforkd').slice(-2)
-  const [startProgram = ''] = commandsUnder('Embed it as a library')
+  const [startCommand = ''] = commandsUnder('Run it as a command')
+  const [startProgram = '', connect = ''] = commandsUnder('Embed it as a library')
   for (const start of [startCommand, startProgram]) {
     const server = reader.start(start)
     await server.ready()
@@ -47,15 +47,6 @@ t.test('README: the handler serves, from the command and from the library', opti
     t.equal(await server.end(t), 0)
     t.equal(server.stdout, start === startProgram ? `kid ${kid} is ordered to accept\n` : '')
   }
-})
-
-t.test('README: the blocking handler answers a line', options, async (t) => {
-  const reader = await createReader(t)
-  const [start = '', connect = ''] = commandsUnder('Serve TCP with a handler')
-  const server = reader.start(start)
-  await server.ready()
-  t.equal(await reader.type(connect), 'hello world\n')
-  await server.stop(t)
 })
 
 t.test('README: the lab prints its tables and writes its report', options, async (t) => {
