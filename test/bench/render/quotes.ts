@@ -37,7 +37,8 @@ export function renderQuotes(page: string): Record<string, string> {
     return [...block.paragraphsWith('**Unresolved:**'), render(block)].join('\n')
   }
   const headlines = headlineRows(page)
-  const headlineSections = headlines.map(({ section }) => section)
+  // The README also has the headline of the herd.
+  const headlineSections: SectionName[] = [...headlines.map(({ section }) => section), 'herd']
   return {
     headlines: renderSummary(page, headlines, headlineSections),
     results: renderSummary(page, [...headlines, ...furtherRows], sectionNames),
