@@ -1,7 +1,7 @@
 /**
  * The catalog of log events: the values of the field `event`, which every line of preforkd has for
  * machines to match. A name is `subject.what_happened`, and stays once it is released. Messages
- * are for people, and may be reworded. docs/reference/log.md describes each event.
+ * are for people, and may be reworded. `npm run docs` puts the levels and notes into log.md.
  *
  * A kid's lines reach the log mixed with those of its app, which may have events of its own. So the
  * events that preforkd logs in a kid have a prefix. The parent's events need none: only its lines
@@ -12,265 +12,265 @@ export const kidEventPrefix = 'preforkd.'
 
 /** A server needs only the type. `preforkd logs` tells preforkd's lines from an app's by this list. */
 export const logEvents = [
-  'server.ready',
-  'server.start_failed',
-  'server.start_retrying',
-  'server.start_output',
-  'server.parked',
-  'server.finished',
-  'server.failed',
-  'server.stop_delayed',
-  'server.stopping_gracefully',
-  'server.stopping_immediately',
-  'server.stop_waiting',
-  'server.interrupt_waiting',
-  'server.stop_incomplete',
-  'server.stopped',
+  'server.ready', // info
+  'server.start_failed', // error: Only in a log file. Otherwise the command prints the reason.
+  'server.start_retrying', // error
+  'server.start_output', // warn: The output of a kid that failed, before a retry.
+  'server.parked', // info
+  'server.finished', // info: The last kid has ended, and `autoRestart` is off.
+  'server.failed', // error: For example, a kid exited with code 125.
+  'server.stop_delayed', // info
+  'server.stopping_gracefully', // info
+  'server.stopping_immediately', // info
+  'server.stop_waiting', // info
+  'server.interrupt_waiting', // info: A second Ctrl-C stops at once.
+  'server.stop_incomplete', // error: A killed kid does not end.
+  'server.stopped', // info
 
-  'parent.stalled',
-  'parent.orphans_reaped',
-  'parent.hook_failed',
-  'parent.event_listener_failed',
-  'parent.unhandled_rejection',
-  'parent.internal_error',
+  'parent.stalled', // warn: It was suspended, starved or blocked. No kid is killed for that.
+  'parent.orphans_reaped', // info
+  'parent.hook_failed', // error
+  'parent.event_listener_failed', // error
+  'parent.unhandled_rejection', // error: Usually from the configuration file.
+  'parent.internal_error', // error: A bug that does not stop the server.
 
-  'kid.up',
-  'kid.spawn_failed',
-  'kid.start_slow',
-  'kid.not_listening',
-  'kid.start_timed_out',
-  'kid.draining',
-  'kid.idle_connections_closed',
-  'kid.blocked',
-  'kid.suspended',
-  'kid.overdue',
-  'kid.killed',
-  'kid.exited',
-  'kid.finished',
-  'kid.crashed',
-  'kid.restart_delayed',
-  'kid.unreaped',
-  'kid.output_closed',
-  'kid.shutdown_requested',
-  'kid.shutdown_refused',
+  'kid.up', // debug
+  'kid.spawn_failed', // error: Out of memory, processes or file descriptors.
+  'kid.start_slow', // warn: Not ready after 10 s, or a required port is not open yet.
+  'kid.not_listening', // warn: After a minute. The app may need `listen: 'off'`.
+  'kid.start_timed_out', // warn: It missed `readyTimeout`.
+  'kid.draining', // info: If frequent, raise the limit that it names, or `maxSpare`.
+  'kid.idle_connections_closed', // info: Too many draining kids held only idle connections.
+  'kid.blocked', // warn
+  'kid.suspended', // warn: It is stopped by a signal and missed a timeout, but may resume.
+  'kid.overdue', // warn: A kid with one slot is past `maxAge`, but its connection is open.
+  'kid.killed', // warn, info: `reason` is a kill reason of protocol.md.
+  'kid.exited', // debug
+  'kid.finished', // info: It exited with code 0, and is restarted.
+  'kid.crashed', // warn: SIGKILL "from the kernel" is the OOM killer, otherwise another process.
+  'kid.restart_delayed', // info
+  'kid.unreaped', // error: It is stuck in the kernel, or being traced.
+  'kid.output_closed', // warn: Too many children outlived their kids. The oldest gets SIGPIPE.
+  'kid.shutdown_requested', // info
+  'kid.shutdown_refused', // warn: See `kidShutdown`.
 
-  'order.sent',
-  'order.status_received',
+  'order.sent', // trace
+  'order.status_received', // trace
 
-  'pool.grown',
-  'pool.full',
-  'pool.task_limited',
-  'pool.held_back',
-  'pool.resized',
-  'pool.resize_refused',
-  'pool.start_failures',
-  'pool.crash_loop',
-  'pool.frozen',
-  'pool.unfrozen',
+  'pool.grown', // info
+  'pool.full', // warn: Raise `slots` or `maxKids`, or find out why requests are slow.
+  'pool.task_limited', // warn
+  'pool.held_back', // warn: See autoscaling in capacity.md.
+  'pool.resized', // info
+  'pool.resize_refused', // warn: The app runs as one copy, or forks its own workers.
+  'pool.start_failures', // error: The code on disk does not start. Restore it and reload.
+  'pool.crash_loop', // error
+  'pool.frozen', // info: The code on disk was rejected.
+  'pool.unfrozen', // info
 
-  'app.one_copy',
-  'app.copies_failing',
+  'app.one_copy', // info
+  'app.copies_failing', // error: The app cannot run twice, or opens an address not in `listen`.
 
-  'cluster.detected',
-  'cluster.pool_size_ignored',
-  'cluster.start_failed',
+  'cluster.detected', // info
+  'cluster.pool_size_ignored', // warn: The app forks its own workers.
+  'cluster.start_failed', // warn: The app's workers crashed during startup.
 
-  'connections.lost',
-  'connections.shed',
-  'connections.cut',
-  'connections.refused',
-  'connections.unserved',
+  'connections.lost', // error, warn, info: A kid died. The previous line has the cause.
+  'connections.shed', // warn: By `shedAfter`, `overload: 'abrupt'` or an outage.
+  'connections.cut', // info: They exceeded a limit.
+  'connections.refused', // warn: `reason` is `allowFrom` or `maxPerClient`.
+  'connections.unserved', // warn: A stop ran out of time, or could not start a kid.
 
-  'request.slow',
+  'request.slow', // warn: `slowAfter` is checked once per second.
 
-  'overload.started',
-  'overload.clients',
-  'overload.clients_giving_up',
-  'overload.writes_abandoned',
-  'overload.slots_exhausted',
-  'overload.queue_order_changed',
-  'overload.ended',
+  'overload.started', // warn: `clients` has the addresses that hold the most slots, if known.
+  'overload.clients', // warn: The same addresses, if they are known only later.
+  'overload.clients_giving_up', // warn: The newest requests are served first. Add capacity.
+  'overload.writes_abandoned', // warn: Clients give up on writes, which keep their order.
+  'overload.slots_exhausted', // warn: Event loops were under 30% busy for 3 s.
+  'overload.queue_order_changed', // debug: `on` means newest first.
+  'overload.ended', // warn
 
-  'listener.port_variable_used',
-  'listener.port_variable_ignored',
-  'listener.owner_only',
-  'listener.loopback_only',
-  'listener.opened',
-  'listener.unused',
-  'listener.activation_unused',
-  'listener.address_not_changed',
-  'listener.accept_failed',
-  'listener.contended',
-  'listener.backlog_unreliable',
-  'listener.tampered',
-  'listener.file_missing',
-  'listener.reopened',
-  'listener.reopen_failed',
+  'listener.port_variable_used', // info
+  'listener.port_variable_ignored', // info: `PORT` is not a port number.
+  'listener.owner_only', // info: Only the server's user can connect.
+  'listener.loopback_only', // warn: The container is unreachable. If intended, set `listen`.
+  'listener.opened', // info: A shared address that `server.ready` did not name.
+  'listener.unused', // debug: The app has closed its server.
+  'listener.activation_unused', // warn
+  'listener.address_not_changed', // warn: Stop and start the server.
+  'listener.accept_failed', // warn: Accepting pauses.
+  'listener.contended', // warn: Another process accepts from the socket.
+  'listener.backlog_unreliable', // warn
+  'listener.tampered', // error: A kid changed the shared socket. See security.md.
+  'listener.file_missing', // error: Reload to recreate the Unix socket.
+  'listener.reopened', // info
+  'listener.reopen_failed', // error
 
-  'reload.started',
-  'reload.completed',
-  'reload.refused',
-  'reload.failed',
-  'reload.restart_required',
+  'reload.started', // info
+  'reload.completed', // info
+  'reload.refused', // error: The configuration is unreadable or invalid. No kid was started.
+  'reload.failed', // error
+  'reload.restart_required', // warn
 
-  'canary.started',
-  'canary.passed',
-  'canary.promoted',
-  'canary.inconclusive',
-  'canary.aborted',
+  'canary.started', // info
+  'canary.passed', // info
+  'canary.promoted', // info
+  'canary.inconclusive', // warn, info: Accepted without enough evidence. It warns if it did worse.
+  'canary.aborted', // info
 
-  'release.link_changed',
-  'release.link_followed',
-  'release.directory_replaced',
-  'release.rolled_back',
+  'release.link_changed', // info
+  'release.link_followed', // info: New kids start from the new target without a reload.
+  'release.directory_replaced', // warn
+  'release.rolled_back', // info
 
-  'upgrade.waiting',
-  'upgrade.started',
-  'upgrade.draining_old_kids',
-  'upgrade.start_slow',
-  'upgrade.completed',
-  'upgrade.old_parent_draining',
-  'upgrade.old_parent_stopping',
-  'upgrade.old_parent_remains',
-  'upgrade.refused',
-  'upgrade.failed',
-  'upgrade.node_removed',
+  'upgrade.waiting', // info: For a reload or a scheduled run.
+  'upgrade.started', // info
+  'upgrade.draining_old_kids', // info: They exit first, because `reloadStep` is 0.
+  'upgrade.start_slow', // warn: The new parent is not up after 10 s.
+  'upgrade.completed', // info: `heir` is the new parent's pid.
+  'upgrade.old_parent_draining', // info
+  'upgrade.old_parent_stopping', // info: A stop was passed on to it.
+  'upgrade.old_parent_remains', // warn: A stop no longer waits for it.
+  'upgrade.refused', // error: Upgrades are off, or a supervisor would interfere.
+  'upgrade.failed', // error
+  'upgrade.node_removed', // warn
 
-  'config.env_overridden',
-  'config.env_stale',
-  'config.env_withheld',
-  'config.command_changed',
-  'config.preload_changed',
-  'config.option_ignored',
+  'config.env_overridden', // warn: Another source hides a new value.
+  'config.env_stale', // warn: The configuration file failed to load again.
+  'config.env_withheld', // warn: Kids run as another user. Set what they need in `env`.
+  'config.command_changed', // warn
+  'config.preload_changed', // warn
+  'config.option_ignored', // warn: It needs `createService` or another setting.
 
-  'memory.pool_limited',
-  'memory.short_for_reload',
-  'memory.max_rss_reached',
-  'memory.max_rss_backoff',
-  'memory.heap_rising',
-  'memory.reserve_used',
-  'memory.running_out',
-  'memory.leak_guard_backoff',
-  'memory.replacement_blocked',
+  'memory.pool_limited', // warn: Add memory, or set `maxKids`.
+  'memory.short_for_reload', // warn: Set `reloadStep: 0`.
+  'memory.max_rss_reached', // info
+  'memory.max_rss_backoff', // warn
+  'memory.heap_rising', // warn: A cache is filling, or the app leaks.
+  'memory.reserve_used', // warn: Raise `--max-old-space-size`, unless the app leaks.
+  'memory.running_out', // warn: The named function leaks, or the app needs a higher limit.
+  'memory.leak_guard_backoff', // warn
+  'memory.replacement_blocked', // warn
 
-  'messages.to_kids_dropped',
-  'messages.from_kids_dropped',
-  'messages.unhandled',
+  'messages.to_kids_dropped', // warn: They were not read, or were too long for a handler.
+  'messages.from_kids_dropped', // warn: Kids send too fast.
+  'messages.unhandled', // warn: `process.send` has no listener.
 
-  'store.values_lost',
-  'store.requests_unanswered',
+  'store.values_lost', // warn: In an upgrade.
+  'store.requests_unanswered', // warn: The new parent hangs, so the old values were used.
 
-  'schedule.next_run',
-  'schedule.exhausted',
-  'schedule.time_zone_ignored',
-  'schedule.run_started',
-  'schedule.run_skipped',
-  'schedule.run_finished',
-  'schedule.run_interrupted',
-  'schedule.run_failed',
+  'schedule.next_run', // info
+  'schedule.exhausted', // warn
+  'schedule.time_zone_ignored', // warn: `TZ` in `env` affects only the job. Set `timeZone`.
+  'schedule.run_started', // info
+  'schedule.run_skipped', // warn
+  'schedule.run_finished', // info
+  'schedule.run_interrupted', // warn
+  'schedule.run_failed', // error
 
-  'watch.file_changed',
-  'watch.limit_reached',
-  'watch.polling',
+  'watch.file_changed', // info
+  'watch.limit_reached', // warn
+  'watch.polling', // warn: Without inotify, it checks once a second.
 
-  'admin.listening',
-  'admin.command_received',
-  'admin.request_failed',
-  'admin.socket_unavailable',
-  'admin.socket_session_only',
-  'admin.socket_recreated',
-  'admin.socket_recreate_failed',
+  'admin.listening', // info
+  'admin.command_received', // info: `by` says who sent it.
+  'admin.request_failed', // error: A bug in preforkd.
+  'admin.socket_unavailable', // info: Set `control`.
+  'admin.socket_session_only', // info: The socket may vanish at logout.
+  'admin.socket_recreated', // info
+  'admin.socket_recreate_failed', // debug
 
-  'log.lines_dropped',
-  'log.records_hidden',
-  'log.reopened',
-  'log.reopen_failed',
-  'log.rotation_failed',
-  'log.redirect_failed',
+  'log.lines_dropped', // error, warn
+  'log.records_hidden', // info: Logged once, unless `logLevel` is set.
+  'log.reopened', // info
+  'log.reopen_failed', // error
+  'log.rotation_failed', // error
+  'log.redirect_failed', // warn: A daemon's own stdout and stderr do not reach the log.
 
-  'access_log.lines_dropped',
-  'access_log.reopened',
-  'access_log.reopen_failed',
-  'access_log.rotation_failed',
+  'access_log.lines_dropped', // warn
+  'access_log.reopened', // info
+  'access_log.reopen_failed', // error
+  'access_log.rotation_failed', // error
 
-  'debugger.waiting',
-  'debugger.parent_only',
+  'debugger.waiting', // info
+  'debugger.parent_only', // info: A breakpoint in a kid needs `inspectKids`.
 
-  'security.running_as_root',
-  'security.path_writable',
-  'security.debugger_exposed',
-  'security.allow_from_empty',
+  'security.running_as_root', // warn: Set `user`.
+  'security.path_writable', // warn: Kids can change a file that root loads.
+  'security.debugger_exposed', // warn: Other machines can run code in your kids.
+  'security.allow_from_empty', // warn: No client is refused for its address.
 
-  'tls.certificate_not_valid',
+  'tls.certificate_not_valid', // warn
 
-  'host.degraded',
-  'host.fd_limit_low',
-  'host.untested',
+  'host.degraded', // warn
+  'host.fd_limit_low', // warn
+  'host.untested', // warn
 
-  'systemd.notify_failed',
-  'systemd.notify_ignored',
-  'systemd.notify_unsupported',
+  'systemd.notify_failed', // warn
+  'systemd.notify_ignored', // warn: Set `NotifyAccess=all`.
+  'systemd.notify_unsupported', // warn: `NOTIFY_SOCKET` is a vsock address.
 
-  'supervisor.ready',
-  'supervisor.command_received',
-  'supervisor.reload_refused',
-  'supervisor.server_stopped',
-  'supervisor.server_restarting',
-  'supervisor.server_failed',
-  'supervisor.server_skipped',
+  'supervisor.ready', // info
+  'supervisor.command_received', // debug
+  'supervisor.reload_refused', // error
+  'supervisor.server_stopped', // info: It is not restarted.
+  'supervisor.server_restarting', // error
+  'supervisor.server_failed', // error: Only a reload starts it again.
+  'supervisor.server_skipped', // warn: It runs outside the list, which leaves it alone.
 
   // Logged in a kid.
-  'preforkd.app.awaiting_listen',
-  'preforkd.app.finished',
-  'preforkd.app.unexpected_listen',
-  'preforkd.listener.not_shared',
-  'preforkd.listener.limit_reached',
-  'preforkd.listener.dropped',
-  'preforkd.handler.failed',
-  'preforkd.handler.aborted',
-  'preforkd.handler.missing_end',
-  'preforkd.handler.response_lost',
-  'preforkd.handler.listener_leak',
-  'preforkd.handler.protocol_mismatch',
-  'preforkd.handler.warm_up_failed',
-  'preforkd.connection.failed',
-  'preforkd.connection.abandoned',
-  'preforkd.connection.count_failed',
-  'preforkd.detached.status_failed',
-  'preforkd.detached.terminate_failed',
-  'preforkd.http.request_failed',
-  'preforkd.http.response_aborted',
-  'preforkd.http.upgrade_failed',
-  'preforkd.http.keep_alive_too_short',
-  'preforkd.scgi.request_refused',
-  'preforkd.scgi.client_failed',
-  'preforkd.tls.handshake_failed',
-  'preforkd.proxy_protocol.refused',
-  'preforkd.sticky.unavailable',
-  'preforkd.sticky.relay_failed',
-  'preforkd.program.spawn_failed',
-  'preforkd.program.exited',
-  'preforkd.program.killed',
-  'preforkd.shutdown.timed_out',
-  'preforkd.shutdown.work_unfinished',
-  'preforkd.shutdown.background_ended',
-  'preforkd.shutdown.clients_waiting',
-  'preforkd.shutdown.awaiting_response',
-  'preforkd.shutdown.left_to_kernel',
-  'preforkd.shutdown.work_check_failed',
-  'preforkd.shutdown.close_failed',
-  'preforkd.shutdown.cluster_failed',
-  'preforkd.shutdown.signal_listener_failed',
-  'preforkd.shutdown.teardown_failed',
-  'preforkd.shutdown.exit_hook_failed',
-  'preforkd.messages.send_failed',
-  'preforkd.metrics.report_failed',
-  'preforkd.access_log.lines_dropped',
-  'preforkd.access_log.not_http',
-  'preforkd.debugger.listening',
-  'preforkd.debugger.port_in_use',
-  'preforkd.debugger.closing',
-  'preforkd.node.untested',
+  'preforkd.app.awaiting_listen', // info: The file exports an app, and has not listened for 3 s.
+  'preforkd.app.finished', // info: It runs again at the next reload.
+  'preforkd.app.unexpected_listen', // warn: `listen` is off, so only this kid serves it.
+  'preforkd.listener.not_shared', // warn: Add the address to `listen`.
+  'preforkd.listener.limit_reached', // warn: Too many shared ports. See limits.md.
+  'preforkd.listener.dropped', // warn: After 5 s, the reload continues without this port.
+  'preforkd.handler.failed', // error
+  'preforkd.handler.aborted', // debug: By a disconnect or `kid.signal`.
+  'preforkd.handler.missing_end', // warn: No `socket.end()`. Logged once per kid.
+  'preforkd.handler.response_lost', // warn: Logged once per kid and cause.
+  'preforkd.handler.listener_leak', // warn: Remove listeners from `kid.signal`. Once per kid.
+  'preforkd.handler.protocol_mismatch', // warn: Add `--protocol http`.
+  'preforkd.handler.warm_up_failed', // warn
+  'preforkd.connection.failed', // debug
+  'preforkd.connection.abandoned', // debug
+  'preforkd.connection.count_failed', // error: `maxPerClient` got no file lock. Once per kid.
+  'preforkd.detached.status_failed', // error
+  'preforkd.detached.terminate_failed', // error
+  'preforkd.http.request_failed', // error: It gets a 500, unless its response was complete.
+  'preforkd.http.response_aborted', // error
+  'preforkd.http.upgrade_failed', // error
+  'preforkd.http.keep_alive_too_short', // warn: The proxy may answer 502.
+  'preforkd.scgi.request_refused', // debug: Its header is invalid or late.
+  'preforkd.scgi.client_failed', // debug
+  'preforkd.tls.handshake_failed', // info, debug
+  'preforkd.proxy_protocol.refused', // info, debug: The header is missing, invalid or untrusted.
+  'preforkd.sticky.unavailable', // warn
+  'preforkd.sticky.relay_failed', // warn, info
+  'preforkd.program.spawn_failed', // error
+  'preforkd.program.exited', // warn, debug
+  'preforkd.program.killed', // warn, info
+  'preforkd.shutdown.timed_out', // warn: A step was cut short.
+  'preforkd.shutdown.work_unfinished', // warn
+  'preforkd.shutdown.background_ended', // info: Names the work that was still running.
+  'preforkd.shutdown.clients_waiting', // info: Every 4 s while one copy drains.
+  'preforkd.shutdown.awaiting_response', // info: A write has had no reply for 4 s.
+  'preforkd.shutdown.left_to_kernel', // info: `responses` counts those still being sent.
+  'preforkd.shutdown.work_check_failed', // error
+  'preforkd.shutdown.close_failed', // error
+  'preforkd.shutdown.cluster_failed', // error
+  'preforkd.shutdown.signal_listener_failed', // error
+  'preforkd.shutdown.teardown_failed', // error
+  'preforkd.shutdown.exit_hook_failed', // error: The final report of metrics failed.
+  'preforkd.messages.send_failed', // warn
+  'preforkd.metrics.report_failed', // warn
+  'preforkd.access_log.lines_dropped', // warn: The parent did not read them in time.
+  'preforkd.access_log.not_http', // warn
+  'preforkd.debugger.listening', // info
+  'preforkd.debugger.port_in_use', // info: The previous kid still has it.
+  'preforkd.debugger.closing', // info
+  'preforkd.node.untested', // warn: An internal has changed. Update preforkd, or change Node.js.
 ] as const
 
 export type LogEvent = (typeof logEvents)[number]

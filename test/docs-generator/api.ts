@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import ts from 'typescript'
 import { exitCodes } from '../../src/common/errors.js'
 import { type Declaration, type Export, overloadsOf, SourceIndex } from './exports.js'
-import { markdownTable, wrapText } from './markdown.js'
+import { codeList, markdownList, wrapText } from './markdown.js'
 
 /** The types that get a section, in this order, with how many sentences to show of each member. */
 const sentenceCountByType: Readonly<Record<string, number>> = {
@@ -42,7 +42,6 @@ const messagingMembers: readonly string[] = [
 /** A sentence about how a call fails is always shown. */
 const failurePattern = /^(Rejects|Throws)\b|\b[Ss]ettles like\b/
 
-const codeList = (texts: readonly string[]) => texts.map((text) => `\`${text}\``).join(', ')
 const nameOf = ({ name }: ts.NamedDeclaration) => name?.getText() ?? ''
 
 const intro = `
@@ -55,7 +54,7 @@ the rest of each comment.
 const errorsIntro = `
 ### Errors
 
-\`message\` is one plain sentence. The command ends with \`exitCode\`.
+The command ends with the error's \`exitCode\`, shown in parentheses.
 
 `
 
@@ -125,8 +124,7 @@ function membersDoc(sources: SourceIndex, declaration: Declaration): string {
     )
   if (messaging.length > 0)
     items.push(`${codeList(messaging.map(nameOf))}: See [messages](messages.md).`)
-  const list = items.map((item) => wrapText(item, '- ')).join('')
-  return `\n### ${name}\n\n${wrapText(docSummary(declaration))}\n${list}`
+  return `\n### ${name}\n\n${wrapText(docSummary(declaration))}\n${markdownList(items)}`
 }
 
 function eventsDoc(sources: SourceIndex, declaration: Declaration): string {
@@ -142,12 +140,12 @@ function eventsDoc(sources: SourceIndex, declaration: Declaration): string {
 }
 
 function errorsDoc(errors: readonly Declaration[]): string {
-  const rows = errors.map((declared) => {
+  const items = errors.map((declared) => {
     const code = /exitCode = exitCodes\.(\w+)/.exec(declared.node.getText())?.[1]
     const number = exitCodes[code as keyof typeof exitCodes]
-    return [`\`${declared.name}\``, `${number ?? ''}`, docSummary(declared)]
+    return `\`${declared.name}\`${number ? ` (${number})` : ''}: ${docSummary(declared)}`
   })
-  return `${errorsIntro}${markdownTable(['class', '`exitCode`', 'whose fault'], rows)}`
+  return `${errorsIntro}${markdownList(items)}`
 }
 
 /** The first sentences of a declaration's doc comment. */

@@ -21,6 +21,16 @@ export function markdownTable(
  */
 const unbreakableUnits = /(?:`[^`]{1,70}`|\S)+(?:\s+(?:[-+*#]|\d+\.)(?=\s))*/g
 
+/** Formats a list, with each item wrapped. */
+export function markdownList(items: readonly string[]): string {
+  return items.map((item) => wrapText(item, '- ')).join('')
+}
+
+/** Formats names as inline code, separated by commas. */
+export function codeList(names: readonly string[]): string {
+  return names.map((name) => `\`${name}\``).join(', ')
+}
+
 /** Wraps text at 80 columns and keeps its paragraphs. `bullet` makes it a list item. */
 export function wrapText(text: string, bullet = ''): string {
   const indent = ' '.repeat(bullet.length)

@@ -11,15 +11,20 @@ export function readText(path: string): string {
   return readFileSync(join(root, path), 'utf8')
 }
 
-function pagesIn(folder: string): string[] {
+function filesIn(folder: string, extension: string): string[] {
   return readdirSync(join(root, folder), { withFileTypes: true, recursive: true })
-    .filter((entry) => entry.isFile() && entry.name.endsWith('.md'))
+    .filter((entry) => entry.isFile() && entry.name.endsWith(extension))
     .map((entry) => relative(root, join(entry.parentPath, entry.name)))
     .sort()
 }
 
+/** The text of each TypeScript file below a folder, in the order of their paths. */
+export function readSources(folder: string): string[] {
+  return filesIn(folder, '.ts').map(readText)
+}
+
 /** The manual's pages, relative to the project root, such as `docs/reference/handlers.md`. */
-export const manualPages: readonly string[] = pagesIn('docs')
+export const manualPages: readonly string[] = filesIn('docs', '.md')
 
 export const indexPage = 'docs/README.md'
 
@@ -34,5 +39,5 @@ export const pages: readonly string[] = [
   'CHANGELOG.md',
   '.github/CONTRIBUTING.md',
   ...manualPages,
-  ...pagesIn('examples'),
+  ...filesIn('examples', '.md'),
 ]

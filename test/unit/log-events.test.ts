@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
 import ts from 'typescript'
 import { logEvents } from '../../src/common/log-events.js'
+import { readLogEvents } from '../docs-generator/log-events.js'
 
 const src = fileURLToPath(new URL('../../src', import.meta.url))
 const sourceByPath = new Map(
@@ -55,10 +56,17 @@ test('log events: each name is unique, has the form subject.what_happened, and i
   )
 })
 
-test('log events: the manual lists exactly the events of the catalog', async (t) => {
-  const page = readFileSync(join(src, '../docs/reference/log.md'), 'utf8')
-  const listed = [...page.matchAll(/^\| `([a-z_]+\.[a-z_.]+)` /gm)].map(([, name]) => name)
-  t.strictSame(listed.sort(), [...logEvents].sort())
+test('log events: the catalog has the level of each call that names both', async (t) => {
+  const levelsByEvent = new Map(readLogEvents().map(({ name, levels }) => [name, levels]))
+  const source = [...sourceByPath.values()].join('\n')
+  const calls = [...source.matchAll(/\.(trace|debug|info|warn|error)\(\s*\{\s*event: '(.+?)'/g)]
+  t.ok(calls.length > 100, `${calls.length} calls`)
+  t.strictSame(
+    calls.flatMap(([call, level = '', event = '']) =>
+      levelsByEvent.get(event)?.includes(level) ? [] : [call],
+    ),
+    [],
+  )
 })
 
 test('log events: each call of a logger in the source names an event of the catalog', async (t) => {

@@ -41,10 +41,7 @@ export const commandUsages = {
   kid: ['N', 'Show one kid and its connections.'],
   requests: ['', 'List failed and slow requests by path.'],
   stack: ['N', 'Print the current stack trace of a kid. This pauses it briefly.'],
-  profile: [
-    'N',
-    'Write a CPU profile for Chrome DevTools; redirect it: > x.cpuprofile',
-  ],
+  profile: ['N', 'Write a CPU profile for Chrome DevTools; redirect it: > x.cpuprofile'],
   heap: ['N', 'Pause a kid and write a heap snapshot; redirect it: > x.heapsnapshot'],
   leaks: ['[N]', 'Sample one kid or all, and list the code whose allocations stay alive.'],
   record: ['', 'Record request timings for simulate --from; redirect it: > x.load'],

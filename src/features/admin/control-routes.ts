@@ -1,7 +1,4 @@
-/**
- * The admin routes that change something (POST), such as reload, stop and resize. Control socket
- * only. docs/reference/admin.md describes each one.
- */
+/** The POST routes of the control socket. `npm run docs` puts their comments into admin.md. */
 
 import { setImmediate } from 'node:timers/promises'
 import { firstLineOfError } from '../../common/errors.js'
@@ -45,7 +42,7 @@ export function createControlRoutes(
   const reloadTarget = () => server.service ?? server
   const reloadWarnings = () => listWarnings(inputs.reloadWarnings(), server.service?.warnings())
   const handlers: Readonly<Record<string, ControlHandler>> = {
-    // ?force=yes, ?strict=yes or ?canary=10m. Responds when the new kids have taken over.
+    // Takes `?force=yes`, `?strict=yes` or `?canary=10m`. Responds when the reload has ended.
     '/reload': async ({ query }) => {
       const mode = parseReloadMode(query)
       await respondConflictOnFailure(
@@ -53,7 +50,7 @@ export function createControlRoutes(
       )
       return { body: { ok: true, ...server.lastReload, warnings: reloadWarnings() } }
     },
-    // Like /reload, with the variables in the body.
+    // Like `/reload`, with the variables of `--update-env` as a JSON object in the body.
     '/environment': async ({ query, body }) => {
       const { service } = server
       if (service === undefined)
@@ -62,13 +59,13 @@ export function createControlRoutes(
       await respondConflictOnFailure(() => service.reloadWithEnvironment(variables, mode))
       return { body: { ok: true, ...server.lastReload, warnings: reloadWarnings() } }
     },
-    // Responds when the run has started.
+    // Starts a run of a scheduled job.
     '/run': () => respondConflictOnFailure(async () => inputs.runScheduledJobNow()),
     '/promote': () => respondConflictOnFailure(() => server.promote()),
     '/rollback': async () => ({
       body: { ok: true, ...(await respondConflictOnFailure(() => reloadTarget().rollback())) },
     }),
-    // ?graceful=no drops all connections. Responds when the server has stopped.
+    // `?graceful=no` drops all connections. Responds when the server has stopped.
     '/stop': async ({ query }) => {
       const isGraceful = parseQueryChoice(query, 'graceful', ['yes', 'no'], 'yes') === 'yes'
       const startedAt = Date.now()
@@ -80,8 +77,7 @@ export function createControlRoutes(
       const { cuts } = drainCuts.report(startedAt)
       return { body: cuts.length === 0 ? { ok: true } : { ok: true, cuts } }
     },
-    // ?node=PATH switches to that Node.js, with the variables in the body. ?force=yes may drop
-    // ports. Responds when the new parent is up.
+    // Takes `?force=yes`, and `?node=PATH` to switch Node.js, with a body as for `/environment`.
     '/upgrade': async ({ query, body }) => {
       const { service } = server
       if (service === undefined) throw new HttpError(409, 'only a service can be upgraded')
@@ -103,6 +99,7 @@ export function createControlRoutes(
       requireState(server, 'resume')
       await respondConflictOnFailure(() => server.reload())
     },
+    // Takes `?by=1` or `?by=-1`.
     '/resize': ({ query }) => {
       const count = query.get('by') ?? ''
       if (/^[+-]?\d+$/.test(count) && Math.abs(Number(count)) !== 1) {
@@ -125,6 +122,7 @@ export function createControlRoutes(
       parent.dispatch({ type: 'recycle', kid: kidNumber })
     },
     '/kids/N/kill': ({ kidNumber }) => requireKid(server, kidNumber).killKid(kidNumber),
+    // Takes `?name=USR2`.
     '/kids/N/signal': ({ kidNumber, query }) => {
       const parent = requireKid(server, kidNumber)
       if (!parent.signalKid(kidNumber, `SIG${parseQueryChoice(query, 'name', allowedSignals)}`))
@@ -132,9 +130,10 @@ export function createControlRoutes(
     },
     '/kids/N/stack': (request) => captureStack(server, inputs.inspections, request),
     '/kids/N/inspector': (request) => openInspector(server, inputs.inspections, request),
-    '/leaks': (request) => sampleLeaks(server, inputs, request),
+    '/leaks': (request) => sampleLeaks(server, inputs, request), // Takes `?seconds=10`.
     '/kids/N/leaks': (request) => sampleLeaks(server, inputs, request),
     '/reopen': () => server.reopenLog(),
+    // Takes `?level=debug`.
     '/log-level': ({ query }) => {
       try {
         server.log.level = getOptionDefinition('logLevel').kind.parse(
@@ -145,6 +144,7 @@ export function createControlRoutes(
         throw new HttpError(400, firstLineOfError(error))
       }
     },
+    // Takes `?listener=0`.
     '/shed': async ({ query }) => {
       const listener = query.get('listener') ?? '0'
       const listenerCount = server.parent?.state.listeners.length ?? 0

@@ -1,4 +1,4 @@
-/** The read-only (GET) admin routes. docs/reference/admin.md describes each one. */
+/** The read-only (GET) admin routes. `npm run docs` puts their comments into admin.md. */
 
 import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { readPage } from './page.js'
@@ -33,11 +33,11 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
   const listKids = cachedRoute(({ kids }, full) => (full ? kids : kids.map(redactKid)))
   const page = readPage()
   return {
-    '/': () => page,
+    '/': () => page, // The status page.
     '/status': cachedRoute((report, full) =>
       full ? { ...report, options: listEffectiveOptions(server) } : redactReport(report),
     ),
-    // ?clients asks the busy kids for the addresses of their clients.
+    // The kids. `?clients` adds the addresses that hold their slots, except for untrusted clients.
     '/kids': async (request) => {
       if (!request.isTrusted || !request.query.has('clients')) return listKids(request)
       await server.parent?.pingSilentKids()
@@ -50,6 +50,7 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
       if (kid === undefined) throw kidNotFound(kidNumber)
       return { body: isTrusted ? await fetchKidDetails(collector, kid) : redactKid(kid) }
     },
+    // The oldest connections.
     '/connections': ({ isTrusted }) => ({
       body: oldestConnections(server, reports.currentReport()).map(({ label, ...connection }) =>
         isTrusted ? { ...connection, label } : connection,
@@ -66,6 +67,7 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
       if (!isTrusted) throw new HttpError(403, 'the options are shown only with statusFull')
       return { body: listEffectiveOptions(server) }
     },
+    // Config and env files, Node.js path, hashes of the start, and the release's symlinks.
     '/configuration': ({ isTrusted }) => {
       if (!isTrusted)
         throw new HttpError(403, 'the configuration files are shown only with statusFull')
@@ -80,17 +82,18 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
         },
       }
     },
-    // ?since=MILLISECONDS
+    // Draining kids with their requests and time left, and what they have cut off `?since=UNIX_MS`.
     '/drains': ({ query, isTrusted }) => {
       if (!isTrusted) throw new HttpError(403, 'unfinished work is shown only with statusFull')
       return { body: collector.drainCuts.report(Number(query.get('since'))) }
     },
-    // ?kind=gone,kill&kid=3
+    // Server-sent events. `?kind=kill,lost` selects some, and `?after=ID` replays recent ones.
     '/events': (request) => eventFeed.subscribe(request),
-    // One sample per second for the last 10 minutes, or ?per=minute for a day; ?after=MILLISECONDS.
+    // History per second for 10 minutes, or `?per=minute` for a day, with each minute's `peaks`.
     '/samples': ({ query }) => ({
       body: sampleHistory.samplesSince(Number(query.get('after')), query.get('per')),
     }),
+    // Prometheus metrics.
     '/metrics': async ({ path, isTrusted }) => {
       const kidMetrics = await inputs.appMetrics()
       const body = reports.cachedText(`${path} ${isTrusted}`, (report) =>
@@ -98,7 +101,7 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
       )
       return { contentType: metricsContentType, body: body + kidMetrics }
     },
-    // ?full lists each kid; ?json returns JSON.
+    // The status in PHP-FPM's format, with `?full` and `?json`.
     '/fpm': ({ query, isTrusted }) => {
       const { peakValues } = sampleHistory
       const status = fpmStatus(
@@ -111,13 +114,14 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
         ? { body: fpmJson(status) }
         : { contentType: plainText, body: fpmText(status) }
     },
+    // The status in Apache's format.
     '/server-status': () => ({
       contentType: plainText,
       body: apacheStatus(reports.currentReport()),
     }),
-    // Liveness: succeeds as long as the parent is alive.
+    // The liveness probe returns 200 as long as the parent is alive.
     '/healthz': () => ({ contentType: plainText, body: 'ok\n' }),
-    // Readiness: whether the server should get connections, and if not, why.
+    // The readiness probe returns 200, or 503 with the reason.
     '/readyz': () => {
       const reason = collector.unreadyReason()
       if (reason === undefined) return { contentType: plainText, body: 'ready\n' }

@@ -15,7 +15,7 @@ export const hasAllFeatures = existsSync(`${root}src/features/serving`)
 
 /** The options that the manual lists but that are not registered. */
 const missingOptions = new Set(
-  [...optionsPage.matchAll(/^\| `(\w+)[:`]/gm)].flatMap(([, name = '']) =>
+  [...optionsPage.matchAll(/^- `(\w+)[:`]/gm)].flatMap(([, name = '']) =>
     isOption(name) ? [] : [name],
   ),
 )
