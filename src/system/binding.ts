@@ -151,16 +151,16 @@ export interface Binding {
    * lists are NUL-terminated strings. Returns a pid, which the caller must reap. Linux only.
    */
   spawnOnSocket(fd: number, paths: Buffer, argv: Buffer, variables: Buffer): SyscallResult
-  /** -ENOEXEC if `spawnOnSocket` works here. Missing in older addons, which lack both. */
-  probeSpawn?(): SyscallResult
+  /** -ENOEXEC if `spawnOnSocket` works here. */
+  probeSpawn(): SyscallResult
   /** The soft RLIMIT_NOFILE, which kids inherit; 2^31 - 1 if it is unlimited. */
   descriptorLimit(): number
   /** The memory page size in bytes: nearly always 4 KiB, but 16 or 64 KiB on some ARM systems. */
   pageSize(): number
   /** Changes SCHED_OTHER to SCHED_BATCH for this thread and its future children. Linux only. */
   scheduleAsBatch(): SyscallResult
-  /** Returns the free pages of glibc's malloc to the system. Missing in older addons. */
-  trimMalloc?(): SyscallResult
+  /** Returns the free pages of glibc's malloc to the system. */
+  trimMalloc(): SyscallResult
   /** Opens a pidfd, close-on-exec. It becomes readable when the process dies. Linux only. */
   pidfdOpen(pid: number): SyscallResult
   pidfdSignal(fd: number, signal: number): SyscallResult
@@ -192,18 +192,18 @@ export interface Binding {
   poll(fds: Int32Array, microseconds: number): SyscallResult
   /** Waits for the events. Returns revents, or 0 on timeout. */
   pollFor(fd: number, events: number, milliseconds: number): SyscallResult
-  /** Starts writing the record of event-loop.ts into this array. Missing in older addons. */
-  recordEventLoop?(numbers: Float64Array): SyscallResult
-  /** Counts every libuv request except writes to streams. Missing in older addons. */
-  countLoopRequests?(): [requests: number, busyDnsResolvers: number]
-  /** Adds V8's near-heap-limit callback. -ENOTSUP if V8 lacks it. Missing in older addons. */
-  watchHeapLimit?(): SyscallResult
+  /** Starts writing the record of event-loop.ts into this array. */
+  recordEventLoop(numbers: Float64Array): SyscallResult
+  /** Counts every libuv request except writes to streams. */
+  countLoopRequests(): [requests: number, busyDnsResolvers: number]
+  /** Adds V8's near-heap-limit callback. -ENOTSUP if V8 lacks it. */
+  watchHeapLimit(): SyscallResult
   /** Lets that callback raise the limit once, by a quarter or `minBytes`, and then call back. */
-  reserveHeap?(minBytes: number, callback: (reachedLimit: number) => void): SyscallResult
-  /** Sets the most that the callback adds. Missing in older addons. */
-  capHeapReserve?(maxBytes: number): SyscallResult
-  /** Undoes the raise, and allows another. -EINVAL without one. Missing in older addons. */
-  restoreHeapLimit?(): SyscallResult
+  reserveHeap(minBytes: number, callback: (reachedLimit: number) => void): SyscallResult
+  /** Sets the most that the callback adds. */
+  capHeapReserve(maxBytes: number): SyscallResult
+  /** Undoes the raise, and allows another. -EINVAL without one. */
+  restoreHeapLimit(): SyscallResult
   watchOpen(
     fd: number,
     callback: (status: number, events: number) => void,

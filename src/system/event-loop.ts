@@ -37,7 +37,7 @@ export class EventLoopRecorder {
   }
 
   start(): void {
-    this.#hasStarted = binding.recordEventLoop?.(this.#sharedStatistics) === 0
+    this.#hasStarted = binding.recordEventLoop(this.#sharedStatistics) === 0
   }
 
   /** Call this at the start of a callback that may block, with `performance.now()`. */
@@ -67,8 +67,5 @@ export function readEventLoopRecord(bytes: Buffer): EventLoopRecord | undefined 
   return { busyMs, busySince, longestTurns }
 }
 
-/** Counts every libuv request except writes to streams. An older addon leaves it to Node.js. */
-export function countLoopRequests(): [requests: number, busyDnsResolvers: number] {
-  if (binding.countLoopRequests !== undefined) return binding.countLoopRequests()
-  return [process.getActiveResourcesInfo().filter((kind) => /Req|ConnectWrap/.test(kind)).length, 0]
-}
+/** Counts every libuv request except writes to streams. */
+export const countLoopRequests = binding.countLoopRequests

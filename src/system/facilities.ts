@@ -46,7 +46,7 @@ const facilityProbes = {
   seccomp: () => binding.probeSeccomp() === negatedErrno('EFAULT'),
   /** Needs close_range, and a vfork that shares memory, which qemu's does not. */
   directSpawn: () => {
-    const name = errnoName(binding.probeSpawn?.() ?? negatedErrno('ENOTSUP'))
+    const name = errnoName(binding.probeSpawn())
     return name === 'EAGAIN' || name === 'ENOMEM' ? undefined : name === 'ENOEXEC'
   },
   /** macOS has no /proc, and a chroot may have none. */

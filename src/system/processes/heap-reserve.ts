@@ -7,7 +7,7 @@ import { binding } from '../binding.js'
  * this V8 has one.
  */
 export function watchHeapLimit(): boolean {
-  return binding.watchHeapLimit?.() === 0
+  return binding.watchHeapLimit() === 0
 }
 
 /**
@@ -15,15 +15,15 @@ export function watchHeapLimit(): boolean {
  * `minBytes`. Then the event loop calls `onUse` with the old limit. If this fails, V8 aborts as usual.
  */
 export function reserveHeap(minBytes: number, onUse: (reachedLimit: number) => void): void {
-  binding.reserveHeap?.(minBytes, onUse)
+  binding.reserveHeap(minBytes, onUse)
 }
 
 /** Limits the size of the reserve, even below its `minBytes`. */
 export function capHeapReserve(maxBytes: number): void {
-  binding.capHeapReserve?.(maxBytes)
+  binding.capHeapReserve(maxBytes)
 }
 
 /** Returns to the old limit, and keeps the reserve for the next time. */
 export function restoreHeapLimit(): void {
-  binding.restoreHeapLimit?.()
+  binding.restoreHeapLimit()
 }

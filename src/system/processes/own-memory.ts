@@ -9,7 +9,7 @@ import { binding } from '../binding.js'
  * It is slow on a large native heap, so it gets at most 0.2 % of the time. The compiler works in
  * bursts, so the share of the last 30 s can be used at once.
  */
-export const releaseFreeMemory = throttleToTimeShare(() => binding.trimMalloc?.(), 0.002, 30_000)
+export const releaseFreeMemory = throttleToTimeShare(() => binding.trimMalloc(), 0.002, 30_000)
 
 /**
  * Wraps `work`, so that a call is skipped if earlier ones have used up its share of the time. The

@@ -37,7 +37,6 @@ test('EventLoopRecorder: records the start of a turn only if the addon can recor
   for (const [what, recordEventLoop, expected] of [
     ['recording', () => 0, monotonicOffsetMs + 10],
     ['a failure', failsWith('ENOTSUP'), undefined],
-    ['an older addon', undefined, undefined],
   ] as const) {
     fakeCalls(t, { recordEventLoop } as never)
     const memory = new ArrayBuffer(16 + eventLoopRecordBytes)
