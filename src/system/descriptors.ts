@@ -12,6 +12,7 @@ import { hasClientGivenUp } from './tcp-info.js'
 
 const EAGAIN = negatedErrno('EAGAIN')
 const EINTR = negatedErrno('EINTR')
+const unixFamily = 1
 
 /**
  * Both ends of a pipe, close-on-exec and blocking. The code that opened the pipe must close both.
@@ -57,6 +58,21 @@ export function openGuardedPipe(ours: keyof Pipe): Pipe {
  */
 export function openSocketPair(): [number, number] {
   return throwIfErrno(binding.socketPair(), 'socketpair')
+}
+
+/**
+ * Opens a Unix stream socket, close-on-exec and non-blocking. Closes it again if `prepare` throws.
+ * @throws SystemError, or the error of `prepare`
+ */
+export function openUnixSocket(prepare?: (fd: number) => void): number {
+  const fd = throwIfErrno(binding.socket(unixFamily), 'socket')
+  try {
+    prepare?.(fd)
+    return fd
+  } catch (error) {
+    close(fd)
+    throw error
+  }
 }
 
 /** Creates an empty memfd, close-on-exec. Returns undefined if that is unsupported or denied. */

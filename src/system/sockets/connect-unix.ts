@@ -3,11 +3,9 @@
 import { statSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { binding } from '../binding.js'
-import { close } from '../descriptors.js'
+import { close, openUnixSocket } from '../descriptors.js'
 import { throwIfErrno } from '../errno.js'
 import { peerCredentials } from './connection-ends.js'
-
-const unixFamily = 1
 
 /**
  * `uid` is the user who called listen(). Unlike the owner of the path, it cannot be changed by
@@ -15,7 +13,7 @@ const unixFamily = 1
  * @throws SystemError
  */
 export function connectToUnixSocket(path: string): { socket: Socket; uid: number } {
-  const fd = throwIfErrno(binding.socket(unixFamily), 'socket')
+  const fd = openUnixSocket()
   try {
     throwIfErrno(binding.connectUnix(fd, path), 'connect')
     const { uid } = peerCredentials(fd) ?? statSync(path, { bigint: true })
@@ -30,7 +28,7 @@ export function connectToUnixSocket(path: string): { socket: Socket; uid: number
 export function findListenerPid(path: string): number | undefined {
   let fd = -1
   try {
-    fd = throwIfErrno(binding.socket(unixFamily), 'socket')
+    fd = openUnixSocket()
     throwIfErrno(binding.connectUnix(fd, path), 'connect')
     return peerCredentials(fd)?.pid
   } catch {

@@ -5,14 +5,11 @@
 
 import { lchownSync, lstatSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { binding } from '../binding.js'
-import { close } from '../descriptors.js'
+import { close, openUnixSocket } from '../descriptors.js'
 import { throwIfErrno } from '../errno.js'
 import { type Listener, releaseSocketFile } from './listeners.js'
 import { bindWithMode } from './open-listener.js'
 import { identifySocketFile, type SocketFile, unlinkIfSameFile } from './socket-file.js'
-
-const unixFamily = 1
 
 interface RemovedFile {
   readonly path: string
@@ -52,7 +49,7 @@ export class SocketPlaceholders {
   create(): void {
     for (const { path, givenPath, uid, gid, mode } of this.#removedFiles.splice(0)) {
       try {
-        const fd = throwIfErrno(binding.socket(unixFamily), 'socket')
+        const fd = openUnixSocket()
         this.#fds.push(fd)
         const bindPath = resolve(givenPath) === path ? givenPath : path
         throwIfErrno(bindWithMode(fd, { path: bindPath, mode: mode & 0o777 }), 'bind')

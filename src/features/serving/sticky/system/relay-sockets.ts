@@ -6,7 +6,7 @@
 import { existsSync, lstatSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { SystemError } from '../../../../common/errors.js'
 import { binding } from '../../../../system/binding.js'
-import { close } from '../../../../system/descriptors.js'
+import { close, openUnixSocket } from '../../../../system/descriptors.js'
 import { errnoName, throwIfErrno } from '../../../../system/errno.js'
 import { sessionOf } from '../../../../system/processes/process.js'
 import { type SessionOwnerTable, unixSeconds } from '../owner-table.js'
@@ -45,15 +45,10 @@ export class RelaySockets {
    */
   listen(kid: number): number {
     const path = this.#socketPathIn(this.#createDirectory(), kid)
-    const fd = throwIfErrno(binding.socket(unixFamily), 'socket')
-    try {
+    return openUnixSocket((fd) => {
       throwIfErrno(binding.bindUnix(fd, path), 'bind', path)
       throwIfErrno(binding.listen(fd, backlog), 'listen', path)
-      return fd
-    } catch (error) {
-      close(fd)
-      throw error
-    }
+    })
   }
 
   /**

@@ -10,9 +10,14 @@ import { preloadFlags } from '../../../../../parent/kids/spawn/kid-command.js'
 import type { KidResource, ParentToKidFd } from '../../../../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../../../../parent/kids/spawn/kid-spec.js'
 import type { OpenPipe } from '../../../../../parent/kids/spawn/pipes.js'
-import { close, isNonBlocking, setNonBlocking } from '../../../../../system/descriptors.js'
+import {
+  close,
+  isNonBlocking,
+  openUnixSocket,
+  setNonBlocking,
+} from '../../../../../system/descriptors.js'
 import { socketNameOf, socketPathOf, type UnitReply, type UnitRequest } from '../protocol.js'
-import { connectToFile, connectToName, openUnixSocket } from '../system/worker-sockets.js'
+import { connectToFile, connectToName } from '../system/worker-sockets.js'
 import { WorkerProcess } from './worker-process.js'
 
 export class WorkerLauncher implements KidLauncher {

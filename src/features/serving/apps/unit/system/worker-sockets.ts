@@ -3,7 +3,7 @@
 import { chmodSync, constants, fstatSync, lstatSync, openSync } from 'node:fs'
 import { SystemError } from '../../../../../common/errors.js'
 import { binding } from '../../../../../system/binding.js'
-import { close, isReadable } from '../../../../../system/descriptors.js'
+import { close, isReadable, openUnixSocket } from '../../../../../system/descriptors.js'
 import { throwIfErrno } from '../../../../../system/errno.js'
 import { hasFacility } from '../../../../../system/facilities.js'
 import { tryUnlink } from '../../../../../system/files/unlink.js'
@@ -26,16 +26,10 @@ import { peerCredentials } from '../../../../../system/sockets/connection-ends.j
  * file is the only way, and its mode and its owner take the place of the pids.
  */
 
-const unixFamily = 1
 /** O_PATH on Linux, which Node.js does not export. It can open a socket file. */
 const openPathOnlyFlag = 0o10000000
 /** Room for all pipes of a worker, which the parent connects before the first is accepted. */
 const backlog = 128
-
-/** @throws SystemError */
-export function openUnixSocket(): number {
-  return throwIfErrno(binding.socket(unixFamily), 'socket')
-}
 
 /**
  * Returns a listener; undefined if the system has no abstract sockets.
@@ -43,15 +37,10 @@ export function openUnixSocket(): number {
  */
 export function listenAtName(name: string): number | undefined {
   if (!isLinux()) return undefined
-  const fd = openUnixSocket()
-  try {
+  return openUnixSocket((fd) => {
     throwIfErrno(binding.bindUnix(fd, name), 'bind')
     throwIfErrno(binding.listen(fd, backlog), 'listen')
-    return fd
-  } catch (error) {
-    close(fd)
-    throw error
-  }
+  })
 }
 
 /** Returns a listener that only this user can reach; undefined if the file cannot be created. */
@@ -115,18 +104,13 @@ function connectToOwnedFile(path: string, pid: number): number | undefined {
  * @throws SystemError
  */
 export function connectToName(name: string, pid: number): number {
-  const fd = openUnixSocket()
-  try {
+  return openUnixSocket((fd) => {
     // As in `openGuardedPipe`. Linux before 6.16 does not have this option.
     binding.setOption(fd, 'SO_PASSRIGHTS', 0)
     throwIfErrno(binding.connectUnix(fd, name), 'connect')
     if (!mayBeExpectedPeer(fd, pid))
       throw new SystemError('connect', 'EACCES', 'another process listens')
-    return fd
-  } catch (error) {
-    close(fd)
-    throw error
-  }
+  })
 }
 
 /**
