@@ -48,7 +48,11 @@ export function openUnlinkedFile(size: number): number | undefined {
   return undefined
 }
 
-function openUnlinkedFileIn(parent: string): number {
+/**
+ * Returns an empty file without a name, which no other user can have opened.
+ * @throws a node:fs error
+ */
+export function openUnlinkedFileIn(parent: string): number {
   const directory = mkdtempSync(join(parent, 'preforkd-memory-'))
   try {
     return openSync(join(directory, 'file'), 'wx+', 0o600)

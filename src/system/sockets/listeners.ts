@@ -6,7 +6,7 @@ import { close } from '../descriptors.js'
 import { negatedErrno, throwIfErrno } from '../errno.js'
 import { hasFacility } from '../facilities.js'
 import { toListenError } from './listen-failure.js'
-import { type SocketFile, unlinkIfSameFile } from './socket-file.js'
+import { type SocketFile, tryUnlinkIfSameFile } from './socket-file.js'
 
 /** A listening socket. Kids may still hold its descriptor after the parent has closed its own. */
 export interface Listener {
@@ -47,12 +47,8 @@ export function canReadBacklogLength(fd: number): boolean {
 
 /** Unlinks a Unix socket's file, if it is still the one that we created. */
 function removeSocketFile({ file, inherited }: Listener): void {
-  try {
-    // A new parent whose upgrade fails leaves the file to the old parent.
-    if (file !== undefined && !inherited) unlinkIfSameFile(file)
-  } catch {
-    // The directory may no longer be writable. The next start finds the stale file and replaces it.
-  }
+  // A new parent whose upgrade fails leaves the file to the old parent.
+  if (file !== undefined && !inherited) tryUnlinkIfSameFile(file)
 }
 
 /** Removes the socket file, if any, and closes the descriptor. */

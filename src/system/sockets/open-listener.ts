@@ -24,6 +24,7 @@ import {
   identifySocketFile,
   probePath,
   type SocketFile,
+  tryUnlinkIfSameFile,
   unlinkIfSameFile,
   withPathLock,
 } from './socket-file.js'
@@ -218,11 +219,8 @@ function bindAndListen(
       inherited: false,
     }
   } catch (error) {
-    try {
-      if (file !== undefined) unlinkIfSameFile(file)
-    } catch {
-      // Report the first failure, not this one.
-    }
+    // Report the first failure, not one of the cleanup.
+    if (file !== undefined) tryUnlinkIfSameFile(file)
     if (fd >= 0) sockets.takeBack(fd)
     throw toListenError(address, fd < 0 ? 'opening a socket' : 'binding the socket', error)
   }

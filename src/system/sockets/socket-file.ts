@@ -132,6 +132,15 @@ export function unlinkIfSameFile(file: SocketFile): void {
   }
 }
 
+/** Like `unlinkIfSameFile`, but never throws. */
+export function tryUnlinkIfSameFile(file: SocketFile): void {
+  try {
+    unlinkIfSameFile(file)
+  } catch {
+    // The directory may no longer be writable. The next start finds the stale file and replaces it.
+  }
+}
+
 /**
  * Runs `action` under a flock on the path's directory, which leaves no lock file behind. Otherwise
  * another preforkd could see our socket between bind and listen, consider it stale, and unlink it.

@@ -9,7 +9,7 @@ import { close, openUnixSocket } from '../descriptors.js'
 import { throwIfErrno } from '../errno.js'
 import { type Listener, releaseSocketFile } from './listeners.js'
 import { bindWithMode } from './open-listener.js'
-import { identifySocketFile, type SocketFile, unlinkIfSameFile } from './socket-file.js'
+import { identifySocketFile, type SocketFile, tryUnlinkIfSameFile } from './socket-file.js'
 
 interface RemovedFile {
   readonly path: string
@@ -63,13 +63,7 @@ export class SocketPlaceholders {
 
   /** Removes the placeholders that are still in place. Call this when all kids have exited. */
   close(): void {
-    for (const file of this.#files.splice(0)) {
-      try {
-        unlinkIfSameFile(file)
-      } catch {
-        // The directory is no longer writable. The next start replaces the stale file.
-      }
-    }
+    for (const file of this.#files.splice(0)) tryUnlinkIfSameFile(file)
     for (const fd of this.#fds.splice(0)) close(fd)
   }
 }

@@ -1,12 +1,11 @@
 /** The empty file in which a server's kids lock a byte for each connection. */
 
-import { mkdtempSync, openSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { SystemError } from '../../../../common/errors.js'
 import { binding } from '../../../../system/binding.js'
 import { openMemoryFile } from '../../../../system/descriptors.js'
 import { negatedErrno, throwIfErrno } from '../../../../system/errno.js'
+import { openUnlinkedFileIn } from '../../../../system/files/shared-memory.js'
 
 /** POSIX allows either for a byte that another process has locked. */
 const lockedErrnos = [negatedErrno('EAGAIN'), negatedErrno('EACCES')]
@@ -23,12 +22,7 @@ export function openLockFile(): number {
 /** For systems without memfd_create(2). */
 function openUnlinkedFile(): number {
   try {
-    const directory = mkdtempSync(join(tmpdir(), 'preforkd-'))
-    try {
-      return openSync(join(directory, 'clients'), 'wx+', 0o600)
-    } finally {
-      rmSync(directory, { recursive: true })
-    }
+    return openUnlinkedFileIn(tmpdir())
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException
     throw new SystemError('creating the lock file for maxPerClient', code, tmpdir())
