@@ -15,15 +15,15 @@ export interface LaunchSpec {
   /** Whether the next descriptor is the executable. */
   readonly isExecutableOpen?: boolean
   /** Undefined keeps the parent's. */
-  readonly umask: number | undefined
-  readonly chdir: string | undefined
+  readonly umask?: number | undefined
+  readonly chdir?: string | undefined
   /**
    * Files that the program will read. The launcher fails with a clear error if its user cannot read
    * one.
    */
-  readonly filesToRead: readonly string[]
+  readonly filesToRead?: readonly string[]
   /** Undefined keeps the parent's user. */
-  readonly identity: UserIdentity | undefined
+  readonly identity?: UserIdentity | undefined
   /** Install the seccomp filter, where supported. Needs an identity. */
   readonly seccomp?: boolean
 }
@@ -101,7 +101,7 @@ export function launchArguments(
     isExecutableOpen,
     umask,
     chdir,
-    filesToRead,
+    filesToRead = [],
     identity,
     seccomp,
   }: LaunchSpec,

@@ -70,13 +70,7 @@ export class ProgramSpawner {
   }
 
   #launch(fd: number, variables: Variables, events: ProgramEvents): number | undefined {
-    const spec = {
-      keptDescriptorCount: 3,
-      umask: undefined,
-      chdir: undefined,
-      filesToRead: [],
-      identity: undefined,
-    }
+    const spec = { keptDescriptorCount: 3 }
     const child = startProcess(findLauncher(), launchArguments(spec, this.#program, this.#args), {
       env: launchEnvironment({ ...this.#env, ...variables }),
       stdio: [fd, fd, stderrFd],

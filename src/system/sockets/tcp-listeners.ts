@@ -76,17 +76,13 @@ function parseHexAddress(hex: string): string | undefined {
   const match = /^((?:[0-9A-F]{8}){1,4}):([0-9A-F]{4})$/.exec(hex)
   if (match === null) return undefined
   const [, words = '', port = ''] = match
-  const bytes = (words.match(/.{8}/g) ?? []).flatMap((word) =>
-    (word.match(/../g) ?? []).reverse().map((byte) => Number.parseInt(byte, 16)),
-  )
+  const bytes = Buffer.from(words, 'hex').swap32()
   const host = bytes.length === 4 ? bytes.join('.') : formatIpv6(bytes)
   return `${host}:${Number.parseInt(port, 16)}`
 }
 
-function formatIpv6(bytes: readonly number[]): string {
-  const groups = Array.from({ length: bytes.length / 2 }, (_, i) =>
-    (((bytes[2 * i] ?? 0) << 8) | (bytes[2 * i + 1] ?? 0)).toString(16),
-  )
+function formatIpv6(bytes: Buffer): string {
+  const groups = bytes.toString('hex').match(/.{4}/g) ?? []
   // The URL class abbreviates IPv6 addresses.
   return new URL(`http://[${groups.join(':')}]`).hostname
 }

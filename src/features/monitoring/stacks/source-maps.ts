@@ -71,9 +71,6 @@ async function runScript(input: unknown, options: Options): Promise<unknown> {
     const inputBytes = writeSync(fd, JSON.stringify(input), 0)
     const launch = {
       keptDescriptorCount: 3,
-      umask: undefined,
-      chdir: undefined,
-      filesToRead: [],
       identity: identityOf(options),
       seccomp: options.seccomp === 'on',
     }
