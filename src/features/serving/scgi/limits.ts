@@ -1,12 +1,8 @@
 /** The limits for SCGI clients, with their defaults and validation. */
 
 import { UsageError } from '../../../common/errors.js'
-import { MAX_DURATION_MS } from '../../../options/durations.js'
-import {
-  explicitTimeoutMs,
-  minRequestBytesPerSecond,
-  requestLimits,
-} from '../../../options/request-limits.js'
+import { resolveRequestTimeouts } from '../../../kid/runtime/handler/request-time.js'
+import { explicitTimeoutMs, requestLimits } from '../../../options/request-limits.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 
 /** Times are in milliseconds. 0 or Infinity turns a limit off; undefined means the default. */
@@ -54,11 +50,7 @@ export function scgiLimits(options: ScgiOptions = {}): ScgiLimits {
   return {
     maxHeaderBytes: readCount(options, 'maxHeaderBytes', 1, 16 * 1024 * 1024),
     maxHeaders: readCount(options, 'maxHeaders', 2, 1_000_000),
-    headersTimeout: readTimeout(options, 'headersTimeout'),
-    requestTimeout: readTimeout(options, 'requestTimeout'),
-    sendTimeout: readTimeout(options, 'sendTimeout'),
-    leastRate:
-      options.requestTimeout === undefined ? minRequestBytesPerSecond : Number.POSITIVE_INFINITY,
+    ...resolveRequestTimeouts(options),
   }
 }
 
@@ -79,13 +71,4 @@ function readCount(
   const value = options[name] ?? defaultScgiLimits[name]
   if (Number.isInteger(value) && value >= min && value <= max) return value
   throw new UsageError(`${name} must be a whole number from ${min} to ${max}, not ${value}`)
-}
-
-function readTimeout(options: ScgiOptions, name: keyof ScgiOptions): number {
-  const value = options[name] ?? defaultScgiLimits[name]
-  if (value === 0 || value === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY
-  if (typeof value === 'number' && value >= 1 && value <= MAX_DURATION_MS) return value
-  throw new UsageError(
-    `${name} must be a number of milliseconds from 1 to ${MAX_DURATION_MS}, or 0 for off, not ${value}`,
-  )
 }

@@ -1,8 +1,11 @@
 /** The timeouts for HTTP clients, with their defaults and validation. */
 
 import { UsageError } from '../../../../common/errors.js'
-import { MAX_DURATION_MS } from '../../../../options/durations.js'
-import { minRequestBytesPerSecond, requestLimits } from '../../../../options/request-limits.js'
+import {
+  readTimeout,
+  resolveRequestTimeouts,
+} from '../../../../kid/runtime/handler/request-time.js'
+import { requestLimits } from '../../../../options/request-limits.js'
 
 /** Times are in milliseconds. 0 or Infinity turns a limit off; undefined means the default. */
 export interface HttpOptions {
@@ -63,38 +66,16 @@ export function resolveHttpLimits(options: HttpOptions = {}): HttpLimits {
   for (const name of Object.keys(options)) {
     if (!optionNames.includes(name)) throw new UsageError(`http has no option ${name}`)
   }
-  const keepAliveTimeout = readTimeout(
-    options,
-    'keepAliveTimeout',
-    requestLimits.keepAliveTimeout,
-    0,
-  )
+  const keepAliveMs = options.keepAliveTimeout ?? requestLimits.keepAliveTimeout
+  const keepAliveTimeout = readTimeout('keepAliveTimeout', keepAliveMs, 0)
   return {
-    headersTimeout: readTimeout(options, 'headersTimeout', requestLimits.headersTimeout),
-    requestTimeout: readTimeout(options, 'requestTimeout', requestLimits.requestTimeout),
-    sendTimeout: readTimeout(options, 'sendTimeout', requestLimits.sendTimeout),
+    ...resolveRequestTimeouts(options),
     keepAliveTimeout,
     isDefaultKeepAlive: options.keepAliveTimeout === undefined,
     keepAliveBufferMs: undefined,
-    leastRate:
-      options.requestTimeout === undefined ? minRequestBytesPerSecond : Number.POSITIVE_INFINITY,
     given: optionNames.filter((name) => options[name as keyof HttpOptions] !== undefined),
-    drainGrace: readTimeout(options, 'drainGrace', keepAliveTimeout, 0),
+    drainGrace: readTimeout('drainGrace', options.drainGrace ?? keepAliveTimeout, 0),
   }
-}
-
-function readTimeout(
-  options: HttpOptions,
-  name: keyof HttpOptions,
-  defaultMs: number,
-  off = Number.POSITIVE_INFINITY,
-): number {
-  const value = options[name] ?? defaultMs
-  if (value === 0 || value === Number.POSITIVE_INFINITY) return off
-  if (typeof value === 'number' && value >= 1 && value <= MAX_DURATION_MS) return value
-  throw new UsageError(
-    `${name} must be a number of milliseconds from 1 to ${MAX_DURATION_MS}, or 0 for off, not ${value}`,
-  )
 }
 
 /** How often to check the timeouts, and so how late one can fire. */
