@@ -12,7 +12,7 @@ import { maxAtomicWriteBytes } from '../../../system/descriptors.js'
  * (latin1).
  */
 export interface CompletedRequest
-  extends Pick<ObservedRequest, 'startedAt' | 'queuedMs' | 'method' | 'url' | 'protocol'> {
+  extends Pick<ObservedRequest, 'queuedMs' | 'method' | 'url' | 'protocol'> {
   /** The client's IP address; empty if it has none. */
   readonly address: string
   readonly referer: string | undefined

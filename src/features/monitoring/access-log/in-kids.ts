@@ -6,7 +6,6 @@ import { writeLogLine } from '../../../kid/runtime/handler/log.js'
 import { requestObservers } from '../../../kid/runtime/requests.js'
 import { setCloseOnExec } from '../../../system/descriptors.js'
 import { serverHooks } from '../../serving/http/server/server-hooks.js'
-import { createAccessLog } from './kid/access-log.js'
 import { AccessLogPipe } from './kid/access-pipe.js'
 import { RequestLogger } from './kid/request-logger.js'
 
@@ -20,11 +19,11 @@ export function attach(kid: KidProcess): KidFeature {
       `${lost} lines of the access log were lost: the parent did not read them in time`,
     ),
   )
-  const log = createAccessLog((line) => {
+  const logger = new RequestLogger((line) => {
     // Requests before the kid is up do not come from clients.
     if (kid.isUp) pipe.write(line)
   }, settings)
-  requestObservers.push(new RequestLogger(log))
+  requestObservers.push(logger)
   serverHooks.push((_, isHttp) => {
     if (isHttp) return
     writeLogLine(

@@ -68,7 +68,6 @@ function formatInterruptedRequest(
     protocol: 'HTTP',
     referer: undefined,
     userAgent: undefined,
-    startedAt: 0,
     status: badGatewayStatus,
     bytesSent: 0,
     kid,

@@ -79,10 +79,6 @@ export class ObservedHttpRequest implements ObservedRequest {
     return id
   }
 
-  get reportedAddress(): undefined {
-    return undefined
-  }
-
   get queuedMs(): number | undefined {
     return this.kid.waited
   }

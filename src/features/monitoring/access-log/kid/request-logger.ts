@@ -2,9 +2,10 @@
 
 import type { Socket } from 'node:net'
 import type { ObservedRequest, RequestObserver } from '../../../../kid/runtime/requests.js'
+import type { KidSettings } from '../../../../protocol/kid-settings.js'
 import { unmapIPv4 } from '../../../../system/sockets/client-name.js'
-import type { AccessLog } from './access-log.js'
-import type { Peer } from './forwarded.js'
+import { formatAccessLine } from '../access-lines.js'
+import { ForwardedHeaders, type Peer } from './forwarded.js'
 
 /** Per-connection totals. A property of the socket, because a WeakMap of sockets is slower. */
 const connectionTotalsKey = Symbol('preforkd.past')
@@ -24,15 +25,24 @@ interface RequestStart {
   readonly requestNumber: number
 }
 
-export class RequestLogger implements RequestObserver<RequestStart> {
-  readonly #log: AccessLog
+type LogSettings = Pick<KidSettings, 'accessLogFormat' | 'accessLogExclude' | 'trustedProxies'>
 
-  constructor(log: AccessLog) {
-    this.#log = log
+export class RequestLogger implements RequestObserver<RequestStart> {
+  readonly #write: (line: string) => void
+  readonly #format: LogSettings['accessLogFormat']
+  readonly #exclusions: ReadonlySet<string>
+  readonly #forwarded: ForwardedHeaders
+
+  /** `write` receives one complete line and must not block. */
+  constructor(write: (line: string) => void, settings: LogSettings) {
+    this.#write = write
+    this.#format = settings.accessLogFormat
+    this.#exclusions = new Set(settings.accessLogExclude)
+    this.#forwarded = new ForwardedHeaders(settings.trustedProxies)
   }
 
   onRequest(request: ObservedRequest): RequestStart {
-    const { forwarded } = this.#log
+    const forwarded = this.#forwarded
     const { headers, reportedAddress } = request
     const totals = totalsOfConnection(request)
     const isReported = reportedAddress !== undefined && forwarded.isTrustedPeer(totals)
@@ -51,12 +61,15 @@ export class RequestLogger implements RequestObserver<RequestStart> {
     const { bytesWritten = totals.bytesSent } = socket as Partial<Socket>
     const bytesSent = bytesWritten - totals.bytesSent
     totals.bytesSent = bytesWritten
-    this.#log.logRequest({
+    const exclusions = this.#exclusions
+    // Failures are logged even for excluded paths, including clients that disconnected (499).
+    if (exclusions.size > 0 && status < 400 && exclusions.has(url.split('?', 1)[0] as string))
+      return
+    const completedRequest = {
       address,
       queuedMs,
       kid: kid.number,
       requestNumber,
-      startedAt,
       method,
       url,
       status,
@@ -64,7 +77,10 @@ export class RequestLogger implements RequestObserver<RequestStart> {
       protocol,
       referer: headers.referer,
       userAgent: headers['user-agent'],
-    })
+    }
+    const durationMs = performance.now() - startedAt
+    const timing = { startedAt: Date.now() - durationMs, durationMs }
+    this.#write(formatAccessLine(completedRequest, timing, this.#format))
   }
 }
 

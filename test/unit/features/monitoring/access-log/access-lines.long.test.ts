@@ -19,7 +19,6 @@ const plainRequest: CompletedRequest = {
   protocol: 'HTTP/1.1',
   referer: undefined,
   userAgent: 'a',
-  startedAt: 0,
   status: 200,
   bytesSent: 5,
   kid: 3,

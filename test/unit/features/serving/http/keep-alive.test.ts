@@ -9,7 +9,6 @@ import type { Socket } from 'node:net'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { test } from 'tap'
-import { createAccessLog } from '../../../../../src/features/monitoring/access-log/kid/access-log.js'
 import { RequestLogger } from '../../../../../src/features/monitoring/access-log/kid/request-logger.js'
 import { http } from '../../../../../src/features/serving/http/server/http-service.js'
 import { requestObservers } from '../../../../../src/kid/runtime/requests.js'
@@ -91,12 +90,12 @@ test('keep-alive: a connection retains nothing of a finished request, even brief
     if (request.url === '/now') response.end('done')
     else request.resume().on('end', () => setImmediate(() => response.end('done')))
   })
-  const log = createAccessLog(() => {}, {
+  const logger = new RequestLogger(() => {}, {
     accessLogFormat: 'combined',
     accessLogExclude: [],
     trustedProxies: [],
   })
-  requestObservers.push(new RequestLogger(log))
+  requestObservers.push(logger)
   t.teardown(() => void requestObservers.pop())
   const testServer = await serve(t, server, longKeepAlive)
   const client = testServer.client()
