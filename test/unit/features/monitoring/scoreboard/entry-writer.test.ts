@@ -14,7 +14,7 @@ import { FailedAndSlowRequests } from '../../../../../src/features/monitoring/sc
 import { percentile } from '../../../../../src/features/monitoring/scoreboard/parent/request-totals.js'
 import { ObservedHttpRequest } from '../../../../../src/features/serving/http/observed-request.js'
 import type { Kid } from '../../../../../src/kid/runtime/handler/handler.js'
-import { KidEntry } from './kid-entry.js'
+import { beginRequest, KidEntry } from './kid-entry.js'
 
 test('EntryWriter: counts responses by status, until the end of a warm-up resets them', async (t) => {
   const kid = new KidEntry()
@@ -62,9 +62,9 @@ test('EntryWriter: a slow request is saved however many others are open, down to
   ] as const) {
     const memory = new ArrayBuffer(entrySizeBytes)
     const writer = new EntryWriter(memory, false, undefined, slowAfter)
-    for (let i = 0; i < openCount; i++) writer.beginRequest(1 + i, 'GET', '/stream', undefined)
-    const record = writer.beginRequest(100, 'GET', '/slow', undefined)
-    writer.beginRequest(101, 'GET', '/later', undefined)
+    for (let i = 0; i < openCount; i++) beginRequest(writer, 1 + i, 'GET', '/stream')
+    const record = beginRequest(writer, 100, 'GET', '/slow')
+    beginRequest(writer, 101, 'GET', '/later')
     const request = { startedAt: 100, endedAt: 100 + durationMs, status: 200 }
     writer.onResponseEnd(record, { ...request, method: 'GET', url: '/slow' })
     const { slowest, running = [] } = readEntry(Buffer.from(memory)) ?? {}

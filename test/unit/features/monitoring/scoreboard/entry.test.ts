@@ -18,13 +18,14 @@ import {
 } from '../../../../../src/features/monitoring/scoreboard/parent/request-totals.js'
 import { durationBucketsMs } from '../../../../../src/protocol/duration-buckets.js'
 import fc from '../../../../support/harness/fast-check.js'
+import { beginRequest } from './kid-entry.js'
 
 function createEntry() {
   const memory = new ArrayBuffer(entrySizeBytes)
   const readSnapshot = () => readEntry(Buffer.from(memory))
-  const entry = new EntryWriter(memory)
+  const entry = new EntryWriter(memory, true)
   const recordRequest = (text: string, startedAt: number, endedAt: number) =>
-    entry.onResponseEnd(entry.beginRequest(startedAt, 'GET', text, undefined, 7), {
+    entry.onResponseEnd(beginRequest(entry, startedAt, 'GET', text, undefined, 7), {
       startedAt,
       endedAt,
       status: 200,
@@ -38,8 +39,8 @@ const placeholderRequest = { method: 'GET', url: '/' }
 
 test('scoreboard entry: a request is listed until it is answered', async (t) => {
   const { entry, read } = createEntry()
-  const first = entry.beginRequest(100, 'GET', '/invoice/7?secret=1', undefined)
-  const second = entry.beginRequest(200, 'POST', '/b', 'abc', 50)
+  const first = beginRequest(entry, 100, 'GET', '/invoice/7?secret=1')
+  const second = beginRequest(entry, 200, 'POST', '/b', 'abc', 50)
   const toEpochMs = (time: number) => performance.timeOrigin + time
   t.strictSame(read()?.running, [
     { startedAt: toEpochMs(100), queuedMs: 0, text: 'GET /invoice/7' },
@@ -56,8 +57,8 @@ test('scoreboard entry: a request is listed until it is answered', async (t) => 
 
 test('scoreboard entry: a request that caused an uncaught error is marked until it ends', async (t) => {
   const { entry, read } = createEntry()
-  entry.beginRequest(100, 'GET', '/a', undefined)
-  const culprit = entry.beginRequest(200, 'GET', '/b', undefined)
+  beginRequest(entry, 100, 'GET', '/a')
+  const culprit = beginRequest(entry, 200, 'GET', '/b')
   t.equal(read()?.culprit, undefined)
   entry.markCrashedRequest(200)
   t.equal(read()?.culprit?.text, 'GET /b')
@@ -68,7 +69,7 @@ test('scoreboard entry: a request that caused an uncaught error is marked until 
 test('scoreboard entry: when all records are in use, the last one shows the latest request', async (t) => {
   const { entry, read } = createEntry()
   const recordIndexes = Array.from({ length: 30 }, (_, at) =>
-    entry.beginRequest(at + 1, 'GET', `/${at}`, ''),
+    beginRequest(entry, at + 1, 'GET', `/${at}`, ''),
   )
   const runningPaths = () => read()?.running.map(({ text }) => text.split(' ')[1]) ?? []
   t.equal(runningPaths().length, 11)
@@ -107,9 +108,9 @@ test('scoreboard entry: the slowest finished request is kept for two seconds', a
 
 test('scoreboard entry: a long text never overflows into the next record', async (t) => {
   const { entry, read } = createEntry()
-  entry.beginRequest(1, 'GET', '/a', undefined)
-  entry.beginRequest(2, 'GET', `/${'b'.repeat(10_000)}`, 'c'.repeat(10_000))
-  entry.beginRequest(3, 'GET', '/d', undefined)
+  beginRequest(entry, 1, 'GET', '/a')
+  beginRequest(entry, 2, 'GET', `/${'b'.repeat(10_000)}`, 'c'.repeat(10_000))
+  beginRequest(entry, 3, 'GET', '/d')
   const runningTexts = read()?.running.map(({ text }) => text) ?? []
   t.match(runningTexts, ['GET /a', /^GET \/b+$/, 'GET /d'])
   t.equal(runningTexts[1]?.length, 239)

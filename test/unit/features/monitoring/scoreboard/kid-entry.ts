@@ -26,7 +26,7 @@ export class KidEntry {
     { url = '/', durationMs = 1, ended: endedAt = performance.now() } = {},
   ): this {
     const startedAt = endedAt - durationMs
-    const record = this.writer.beginRequest(startedAt, 'GET', url, undefined)
+    const record = beginRequest(this.writer, startedAt, 'GET', url)
     this.writer.onResponseEnd(record, { startedAt, endedAt, status, method: 'GET', url })
     const outcome = status === clientClosedStatus ? undefined : classifyStatus(status)
     this.outcomes.endRequest(this.startRequest(url, startedAt), outcome, endedAt)
@@ -45,4 +45,16 @@ export class KidEntry {
   read(): ScoreboardEntry {
     return readEntry(Buffer.from(this.memory)) as ScoreboardEntry
   }
+}
+
+/** Records the start of a request, and returns its record index. */
+export function beginRequest(
+  writer: EntryWriter,
+  startedAt: number,
+  method: string,
+  url: string,
+  id?: string,
+  queuedMs?: number,
+): number {
+  return writer.onRequest({ startedAt, method, url, id, queuedMs })
 }

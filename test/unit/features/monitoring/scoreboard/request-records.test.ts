@@ -13,6 +13,7 @@ import {
   FailedAndSlowRequests,
   normalizePath,
 } from '../../../../../src/features/monitoring/scoreboard/parent/request-records.js'
+import { beginRequest } from './kid-entry.js'
 
 /**
  * A fake kid that serves requests one after another, each taking `lasted` milliseconds.
@@ -25,7 +26,7 @@ function newKid(size = entrySizeBytes) {
   let begunAt = 1
   const serveRequest = (url: string, status: number, lasted = 1) => {
     const request = { startedAt: begunAt, endedAt: begunAt + lasted, status, method: 'GET', url }
-    entry.onResponseEnd(entry.beginRequest(begunAt, 'GET', url, 'abc'), request)
+    entry.onResponseEnd(beginRequest(entry, begunAt, 'GET', url, 'abc'), request)
     begunAt += lasted
   }
   const readRecords = () => {
@@ -90,7 +91,7 @@ t.test(
   async (t) => {
     const { entry, readRecords } = newKid()
     const urls = Array.from({ length: 13 }, (_, at) => `/${'abcdefghijklm'[at]}`)
-    const recordIndexes = urls.map((url, at) => entry.beginRequest(at + 1, 'GET', url, undefined))
+    const recordIndexes = urls.map((url, at) => beginRequest(entry, at + 1, 'GET', url))
     recordIndexes.forEach((recordIndex, at) => {
       const url = urls[at] as string
       entry.onResponseEnd(recordIndex, {

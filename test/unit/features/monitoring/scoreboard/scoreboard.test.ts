@@ -15,7 +15,7 @@ import type { KidSpec } from '../../../../../src/parent/kids/spawn/kid-spec.js'
 import { formatMetrics } from '../../../../../src/parent/reporting/metric-rows.js'
 import { FakeClock } from '../../../../support/harness/fake-clock.js'
 import { ScriptedServer } from '../../scripted-server.js'
-import { KidEntry } from './kid-entry.js'
+import { beginRequest, KidEntry } from './kid-entry.js'
 
 function setUp(t: Test) {
   const clock = new FakeClock(t)
@@ -89,7 +89,7 @@ test('Scoreboard: warm-up requests never enter the totals', async (t) => {
 test("Scoreboard: a request's times do not depend on when the system's time was set", async (t) => {
   const { clock, scoreboard, spawn } = setUp(t)
   const [{ fd }, kid] = [spawn(1), new KidEntry()]
-  kid.writer.beginRequest(clock.now - 300, 'GET', '/open', undefined)
+  beginRequest(kid.writer, clock.now - 300, 'GET', '/open')
   publish(fd, kid.respond(500, { ended: clock.now - 200 }))
   t.equal(scoreboard.readEntry(1)?.lastEndedAt, performance.timeOrigin + clock.now - 200)
   scoreboard.readTotals()
