@@ -48,15 +48,18 @@ export class EventLoopRecorder {
   }
 }
 
+/** Reads a field of a Float64Array that a kid has written; 0 if it has written nonsense. */
+export function readUntrustedNumber(bytes: Buffer, index: number): number {
+  const value = bytes.readDoubleLE(8 * index)
+  return value >= 0 && value <= Number.MAX_SAFE_INTEGER ? value : 0
+}
+
 /**
  * Parses a record, whose content is untrusted. Returns undefined if the process is not recording
  * yet.
  */
 export function readEventLoopRecord(bytes: Buffer): EventLoopRecord | undefined {
-  const readNumber = (at: number) => {
-    const value = bytes.readDoubleLE(8 * at)
-    return value >= 0 && value <= Number.MAX_SAFE_INTEGER ? value : 0
-  }
+  const readNumber = (at: number) => readUntrustedNumber(bytes, at)
   const busyMs = readNumber(statisticOffsets.busy)
   const busySince = readNumber(statisticOffsets.busySince)
   if (busyMs === 0 && busySince === 0) return undefined

@@ -24,7 +24,7 @@ import {
   type OutcomeRecord,
   responseHistoryLength,
 } from '../outcomes.js'
-import { countResponses, percentile, RequestTotals } from './request-totals.js'
+import { addHistograms, countResponses, percentile, RequestTotals } from './request-totals.js'
 
 /**
  * At 200 requests per second, a broken release gets at most 5 more requests before the next sample.
@@ -41,10 +41,6 @@ function counterIncrease(now: number, then = 0): number {
 
 function counterIncreases(now: readonly number[], then: readonly number[] = []): number[] {
   return now.map((count, index) => counterIncrease(count, then[index]))
-}
-
-function addHistograms(one: readonly number[], other: readonly number[]): number[] {
-  return other.map((count, index) => count + (one[index] ?? 0))
 }
 
 /** The requests of one release since the canary began. */
@@ -71,15 +67,9 @@ export class ReleaseTotals extends RequestTotals {
       totalDurationMs: counterIncrease(entry.totalDurationMs, previous?.totalDurationMs),
     })
     const [now, then] = [entry.outcomes, previous?.outcomes]
-    for (const name of [
-      'received',
-      'good',
-      'failed',
-      'neutral',
-      'streams',
-      'endedStreams',
-    ] as const)
-      this.#requestCounts[name] += counterIncrease(now[name], then?.[name])
+    const counts = this.#requestCounts
+    for (const name of Object.keys(counts) as (keyof typeof counts)[])
+      counts[name] += counterIncrease(now[name], then?.[name])
     this.#answeredWaits = addHistograms(
       this.#answeredWaits,
       counterIncreases(now.answered, then?.answered),

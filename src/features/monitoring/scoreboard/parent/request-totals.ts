@@ -19,22 +19,21 @@ export class RequestTotals {
     durationHistogram,
     totalDurationMs,
   }: Pick<ScoreboardEntry, 'countsByStatusClass' | 'durationHistogram' | 'totalDurationMs'>): this {
-    this.countsByStatusClass = this.countsByStatusClass.map(
-      (count, index) => count + (countsByStatusClass[index] ?? 0),
-    )
-    this.durationHistogram = this.durationHistogram.map(
-      (count, index) => count + (durationHistogram[index] ?? 0),
-    )
+    this.countsByStatusClass = addHistograms(countsByStatusClass, this.countsByStatusClass)
+    this.durationHistogram = addHistograms(durationHistogram, this.durationHistogram)
     this.totalDurationMs += totalDurationMs
     return this
   }
 
   addKeepAliveCloses({ keepAliveCloses }: Pick<RequestTotals, 'keepAliveCloses'>): this {
-    this.keepAliveCloses = this.keepAliveCloses.map(
-      (count, at) => count + (keepAliveCloses[at] ?? 0),
-    )
+    this.keepAliveCloses = addHistograms(keepAliveCloses, this.keepAliveCloses)
     return this
   }
+}
+
+/** The sum has as many buckets as `other`. */
+export function addHistograms(one: readonly number[], other: readonly number[]): number[] {
+  return other.map((count, index) => count + (one[index] ?? 0))
 }
 
 /** The total number of responses. */
