@@ -3,7 +3,7 @@
 import { settingsForKid } from '../rollout/canary-kids.js'
 import { replacesInPlace } from '../rollout/strategies.js'
 import type { State } from '../state.js'
-import { poolSnapshot, type Step, scheduleTurn } from '../step.js'
+import { isDueOrScheduleTurn, poolSnapshot, type Step, scheduleTurn } from '../step.js'
 import { tryCountUnreadNotice } from '../unread-notices.js'
 import { isFull, type Kid } from './kid-record.js'
 import { getKidState, isIdle } from './kid-states.js'
@@ -58,8 +58,7 @@ function sendFreeSlotNotices(step: Step): void {
       continue
     const fullFor = kid.waiting > 0 ? Number.NEGATIVE_INFINITY : kid.since + delayMs
     const dueAt = Math.max(fullFor, idleSince + delayMs, kid.roomSentAt + freeSlotNoticeIntervalMs)
-    if (dueAt > now) scheduleTurn(step, dueAt)
-    else if (tryCountUnreadNotice(kid)) {
+    if (isDueOrScheduleTurn(step, dueAt) && tryCountUnreadNotice(kid)) {
       kid.roomSentAt = now
       scheduleTurn(step, now + freeSlotNoticeIntervalMs)
       effects.push({ type: 'room', kid: kid.number })
@@ -93,9 +92,7 @@ function isDrainGraceShortened({ phase, shutdown, settings }: State): boolean {
 function closeParkedAfterGrace(step: Step): void {
   for (const kid of step.state.kids.values()) {
     if (kid.stage !== 'leaving' || kid.parked === 0 || kid.unparkSent) continue
-    const graceEndsAt = kid.since + stopGraceMs
-    if (graceEndsAt > step.now) scheduleTurn(step, graceEndsAt)
-    else sendUnparkCommand(step, kid, 'stop')
+    if (isDueOrScheduleTurn(step, kid.since + stopGraceMs)) sendUnparkCommand(step, kid, 'stop')
   }
 }
 

@@ -6,7 +6,7 @@ import { type Kid, servesListener } from '../kids/kid-record.js'
 import { getKidState, isExiting } from '../kids/kid-states.js'
 import { getKid, getListener, hasClosedListeners, type State } from '../state.js'
 import type { ListenerView } from '../state-view.js'
-import { poolSnapshot, type Step, scheduleTurn } from '../step.js'
+import { isDueOrScheduleTurn, poolSnapshot, type Step } from '../step.js'
 import { isClusterWorker, primaryOrSelf } from '../units/members.js'
 import { unwatchListener } from './backoff.js'
 import { type ListenerState, newListenerState } from './listener-record.js'
@@ -120,8 +120,7 @@ export function shutDownUnservedListeners(step: Step): void {
     if (!listener.open || isListenerServed(step.state, listener.number)) continue
     const kids = [...step.state.kids.values()].filter((kid) => !isExiting(kid))
     const shutAt = listenerShutdownTime(kids, listener)
-    if (step.now >= shutAt) shutDownListener(step, listener)
-    else scheduleTurn(step, shutAt)
+    if (isDueOrScheduleTurn(step, shutAt)) shutDownListener(step, listener)
   }
 }
 

@@ -11,7 +11,7 @@ import { shortenBackoffForOutage, spawnBackoffEndsAt } from '../pool/spawn-backo
 import { isRolloutAdvancing } from '../rollout/rollout-record.js'
 import { replacesInPlace } from '../rollout/strategies.js'
 import type { State } from '../state.js'
-import { type Step, scheduleTurn } from '../step.js'
+import { isDueOrScheduleTurn, type Step } from '../step.js'
 import { canServe, isClusterWorker } from '../units/members.js'
 import { maxShedPerTurn } from './overload.js'
 
@@ -43,11 +43,7 @@ export function shedDuringOutage(step: Step, unservedCounts: readonly number[]):
   }
   if (!state.outage.hasFailedStart || state.settings.hasExplicitShedAfter) return false
   if (state.isUpgrading || isRolloutAdvancing(state.rollout)) return false
-  const shedAt = state.outage.since + maxOutageWaitMs
-  if (now < shedAt) {
-    scheduleTurn(step, shedAt)
-    return false
-  }
+  if (!isDueOrScheduleTurn(step, state.outage.since + maxOutageWaitMs)) return false
   for (const [listener, unservedCount] of unservedCounts.entries()) {
     const count = Math.min(unservedCount, maxShedPerTurn)
     if (count === 0) continue

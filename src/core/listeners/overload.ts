@@ -6,7 +6,7 @@ import type { OldConnection } from '../events.js'
 import { countUnansweredForListener } from '../orders/orders.js'
 import type { State } from '../state.js'
 import type { StateView } from '../state-view.js'
-import { type Step, scheduleTurn } from '../step.js'
+import { isDueOrScheduleTurn, type Step, scheduleTurn } from '../step.js'
 import { tryCountUnreadNotice } from '../unread-notices.js'
 import type { ListenerState } from './listener-record.js'
 
@@ -42,10 +42,7 @@ export function updateOverload(
       overload.beganAt +
       (settings.overload === 'abrupt' ? 0 : startReportDelayMs * settings.timeScale)
     if (overload.reportedSince !== undefined) return
-    if (now < reportDueAt) {
-      scheduleTurn(step, reportDueAt)
-      return
-    }
+    if (!isDueOrScheduleTurn(step, reportDueAt)) return
     overload.reportedSince = overload.beganAt
     effects.push({ type: 'overloadBegan', held: oldestConnections(state, now) })
     return
@@ -56,10 +53,7 @@ export function updateOverload(
   // free.
   if (overload.reportedSince === undefined || !overload.hadFreeSlot) return
   const reportEndAt = overload.lastSeenAt + endReportDelayMs
-  if (now < reportEndAt) {
-    scheduleTurn(step, reportEndAt)
-    return
-  }
+  if (!isDueOrScheduleTurn(step, reportEndAt)) return
   endOverload(step)
 }
 
@@ -94,10 +88,7 @@ function sendPressureNotices(step: Step): void {
   const { overload, settings } = state
   if (!settings.sendsPressureNotices || overload.pressureSent) return
   const pressureDueAt = overload.pressureSentAt + pressureIntervalMs
-  if (now < pressureDueAt) {
-    scheduleTurn(step, pressureDueAt)
-    return
-  }
+  if (!isDueOrScheduleTurn(step, pressureDueAt)) return
   overload.pressureSent = true
   overload.pressureSentAt = now
   for (const kid of state.kids.values()) {

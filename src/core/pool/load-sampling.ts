@@ -2,7 +2,7 @@
 
 import { isFull, isOutOfDescriptors, type Kid } from '../kids/kid-record.js'
 import { mayHaveBacklog, type State } from '../state.js'
-import { poolSnapshot, type Step, scheduleTurn } from '../step.js'
+import { isDueOrScheduleTurn, poolSnapshot, type Step } from '../step.js'
 import {
   countUsefulKids,
   isPoolStalled,
@@ -42,9 +42,7 @@ export function refreshLoadSample({ state, now, effects }: Step): void {
 
 /** Requests the next sample, or schedules the turn in which it is due. */
 export function keepSamplingLoad(step: Step): void {
-  const dueAt = nextSampleAt(step.state)
-  if (step.now < dueAt) scheduleTurn(step, dueAt)
-  else refreshLoadSample(step)
+  if (isDueOrScheduleTurn(step, nextSampleAt(step.state))) refreshLoadSample(step)
 }
 
 /** Turns a reading into a sample, by comparing it with the previous one. */

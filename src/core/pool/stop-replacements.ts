@@ -10,7 +10,7 @@ import { isExiting } from '../kids/kid-states.js'
 import { addKid } from '../kids/stages.js'
 import { replacesInPlace } from '../rollout/strategies.js'
 import type { State } from '../state.js'
-import { poolSnapshot, type Step, scheduleTurn } from '../step.js'
+import { isDueOrScheduleTurn, poolSnapshot, type Step } from '../step.js'
 import { doesAppFork, isClusterWorker } from '../units/members.js'
 import { isFrozen } from './freeze.js'
 import { maxPoolSize } from './growth.js'
@@ -46,7 +46,7 @@ export function canReplaceKidInStop(state: State, before: number): boolean {
 
 /** Spawns one kid if the pool has lost one, and the unserved connections may need it. */
 export function replaceKidInStop(step: Step, unservedCounts: readonly number[]): void {
-  const { state, now, effects } = step
+  const { state, effects } = step
   const { settings, shutdown, pool, generations } = state
   if (maxUnservedCount(state, unservedCounts) <= poolSnapshot(step).startingCount * settings.slots)
     return
@@ -56,8 +56,7 @@ export function replaceKidInStop(step: Step, unservedCounts: readonly number[]):
   const counted = replacesInPlace(settings) ? kids : kids.filter(canTakeMoreConnections)
   if (counted.length >= size || kids.some(isFailing)) return
   const spawnAt = Math.max(shutdown.nextSpawnAt, pool.lastSpawnAt + settings.minSpawnIntervalMs)
-  if (now < spawnAt) scheduleTurn(step, spawnAt)
-  else if (claimRoomForKid(step, generations.current)) {
+  if (isDueOrScheduleTurn(step, spawnAt) && claimRoomForKid(step, generations.current)) {
     const { number, index, generation, isPrimary } = addKid(step)
     effects.push({ type: 'spawn', kid: number, index, generation, isPrimary }, { type: 'again' })
   }

@@ -13,7 +13,7 @@ import { addKid } from '../kids/stages.js'
 import { drainKid, drainKidPromptly } from '../kids/termination.js'
 import type { CoreSettings } from '../settings.js'
 import { mayHaveBacklog, type State } from '../state.js'
-import { type Step, scheduleTurn } from '../step.js'
+import { isDueOrScheduleTurn, type Step, scheduleTurn } from '../step.js'
 import { doesAppFork, isClusterWorker } from '../units/members.js'
 import { kidsOfNewGeneration } from './canary-kids.js'
 import { type Canary, collectEvidence, newCanary } from './canary-record.js'
@@ -123,9 +123,7 @@ export function needsCanaryKid(step: Step): boolean {
   if (canary === undefined || !isSideBySideCheck(step.state)) return false
   const kids = kidsOfNewGeneration(step.state).filter((kid) => !isClusterWorker(kid))
   if (kids.some(isCrashing) || kids.some(isNotExiting)) return false
-  if (step.now >= canary.earliestSpawnAt) return true
-  scheduleTurn(step, canary.earliestSpawnAt)
-  return false
+  return isDueOrScheduleTurn(step, canary.earliestSpawnAt)
 }
 
 /**

@@ -5,7 +5,7 @@
 
 import { sendUnparkCommand } from '../kids/keep-alive.js'
 import { markKidUp } from '../statuses.js'
-import { type Step, scheduleTurn } from '../step.js'
+import { isDueOrScheduleTurn, type Step } from '../step.js'
 import { isClusterWorker } from '../units/members.js'
 import { drainReplacedKid, finishReloadIfDone, markRolloutServing } from './rollout.js'
 import { switchesAtOnce } from './strategies.js'
@@ -38,10 +38,7 @@ export function switchToNewGeneration(step: Step): void {
     for (const { number } of oldKids) effects.push({ type: 'closing', kid: number })
     rollout.switchoverAt = oldKids.length === 0 ? now : now + closingNoticeMs
   }
-  if (now < rollout.switchoverAt) {
-    scheduleTurn(step, rollout.switchoverAt)
-    return
-  }
+  if (!isDueOrScheduleTurn(step, rollout.switchoverAt)) return
   if (readyKids.length === 0) {
     // All new kids have died in the meantime. Wait for their replacements.
     rollout.switchoverAt = undefined
