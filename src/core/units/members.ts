@@ -18,6 +18,11 @@ export function canServe(kid: KidView): boolean {
   return !isInClusterUnit(kid) || kid.servedListeners?.size !== 0
 }
 
+/** The kids that are up. A unit counts once, as its primary. */
+export function listUpKids({ kids }: HasKids<KidView>): KidView[] {
+  return [...kids.values()].filter((kid) => kid.stage === 'up' && !isClusterWorker(kid))
+}
+
 /** The workers of a primary. Other kids have none. */
 export function workersOf<Record extends KidView>(
   { kids }: HasKids<Record>,

@@ -8,7 +8,7 @@ import type { KidNumber } from '../../../core/id-types.js'
 import { isExiting } from '../../../core/kids/kid-states.js'
 import { extraKidsThatFit } from '../../../core/pool/memory.js'
 import { replacesInPlace, switchesAtOnce } from '../../../core/rollout/strategies.js'
-import type { KidView } from '../../../core/state-view.js'
+import { listUpKids } from '../../../core/units/members.js'
 import type { Options } from '../../../options/registry.js'
 import type { ReloadKind, ReloadMemoryPlan } from '../../../parent/loop/features.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
@@ -95,7 +95,7 @@ export class ReloadMemory {
     const advice =
       'start the server with --reload-step 0, or set reloadStep: 0 in its configuration, to stop each old kid first'
     if (!isLimitedByMemory(options)) return { problem, advice }
-    if (listServingKids(parent).length > 1) return undefined
+    if (listUpKids(parent.state).length > 1) return undefined
     return { problem, advice, refusal: `memory is short for a reload: ${problem}; ${advice}` }
   }
 
@@ -118,7 +118,7 @@ export class ReloadMemory {
 function isFilledByStartingKids(parent: ParentView): boolean {
   const { kids, pool } = parent.state
   const isAnyStarting = [...kids.values()].some(({ stage }) => stage === 'pending')
-  if (!isAnyStarting || listServingKids(parent).length > 0) return false
+  if (!isAnyStarting || listUpKids(parent.state).length > 0) return false
   return extraKidsThatFit(pool.memory, kids.size) === 0
 }
 
@@ -139,10 +139,6 @@ function checkWholePool(
     advice: 'set reloadStep to a number',
     refusal: `${problem}: set it to a number`,
   }
-}
-
-function listServingKids({ state }: ParentView): KidView[] {
-  return [...state.kids.values()].filter((kid) => kid.stage === 'up' && kid.workerOf === undefined)
 }
 
 function bytesOfKid(parent: ParentView, kid: KidNumber): number {

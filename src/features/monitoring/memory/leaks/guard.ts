@@ -16,7 +16,7 @@ import { awaitsSuccessor } from '../../../../core/kids/recycling.js'
 import { isFrozen } from '../../../../core/pool/freeze.js'
 import { replacesInPlace } from '../../../../core/rollout/strategies.js'
 import type { KidView } from '../../../../core/state-view.js'
-import { isClusterWorker } from '../../../../core/units/members.js'
+import { listUpKids } from '../../../../core/units/members.js'
 import { usesBuiltinKid } from '../../../../options/serve-target.js'
 import type { ParentView } from '../../../../parent/loop/parent-view.js'
 import type { KidLeaks, LeakReport } from '../../../../parent/reporting/feature-stats.js'
@@ -375,8 +375,7 @@ function isReplaceable({ state }: ParentView, { number, confirmedLeak }: Watched
 
 /** A unit counts once, because it is replaced as a whole. */
 function isOnlyKid({ state }: ParentView): boolean {
-  const serving = [...state.kids.values()].filter((kid) => kid.stage === 'up')
-  return serving.filter((kid) => !isClusterWorker(kid)).length <= 1
+  return listUpKids(state).length <= 1
 }
 
 /**

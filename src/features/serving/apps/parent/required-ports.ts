@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { KidError } from '../../../../common/errors.js'
 import type { KidNumber, ListenerNumber } from '../../../../core/id-types.js'
 import type { KidView } from '../../../../core/state-view.js'
-import { isClusterWorker, workersOf } from '../../../../core/units/members.js'
+import { listUpKids, workersOf } from '../../../../core/units/members.js'
 import type { RequiredPort } from '../../../../core/units/unit-record.js'
 import type { SocketAddress } from '../../../../options/listen-address.js'
 import type { Options } from '../../../../options/registry.js'
@@ -166,8 +166,8 @@ export class RequiredPorts implements ParentFeature, PortGuard {
   }
 
   get #upKids(): KidView[] {
-    const kids = [...(this.#server.parent?.state.kids.values() ?? [])]
-    return kids.filter((kid) => kid.stage === 'up' && !isClusterWorker(kid))
+    const { parent } = this.#server
+    return parent === undefined ? [] : listUpKids(parent.state)
   }
 
   /** The old ports, but for those that an upgrade has removed from the option `listen`. */
