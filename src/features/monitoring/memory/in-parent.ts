@@ -3,6 +3,7 @@
  */
 
 import { oldestDrainingKid } from '../../../core/kids/termination.js'
+import { extraKidsThatFit } from '../../../core/pool/memory.js'
 import type { MemoryLimits, ParentFeature } from '../../../parent/loop/features.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
 import type { StatusSource } from '../../../parent/reporting/feature-stats.js'
@@ -12,7 +13,7 @@ import { privateBytes } from '../../../system/processes/process-memory.js'
 import { KillRssPoller } from './kill-rss.js'
 import { LeakGuard } from './leaks/guard.js'
 import { createMaxRssCheck } from './max-rss.js'
-import { availableBytesForKids, memoryForKids } from './memory.js'
+import { measurePoolMemory, memoryForKids } from './memory.js'
 import { memoryShortageLine } from './memory-warnings.js'
 import { ReloadMemory } from './reload-memory.js'
 
@@ -63,7 +64,7 @@ function checkMemory(parent: ParentView): void {
   // ones.
   if (
     oldestDrainingKid(parent.state, performance.now()) !== undefined &&
-    availableBytesForKids(parent) === 0
+    extraKidsThatFit(measurePoolMemory(parent), parent.state.kids.size) === 0
   ) {
     parent.dispatch({ type: 'noMemoryForKid' })
   }

@@ -26,7 +26,7 @@ const minOldSpaceMib = 32
 
 /** The warning that memory allows no more kids. */
 export function memoryShortageLine({ kids, memory }: ReportedEffectOf<'memoryShort'>): LogLine {
-  const limit = `memory allows no more than ${formatKidCount(kids)}`
+  const limit = `memory allows no more than ${pluralize(kids, 'kid')}`
   return [
     'warn',
     { event: 'memory.pool_limited', kids },
@@ -46,7 +46,7 @@ export function memoryAdvice(pid: number, options: Options): string {
   const fewerNote = kids < maxKids ? `, fewer than maxKids (${maxKids})` : ''
   // A pool that is limited by memory still starts `startKids` kids.
   const startedKidCount = isLimitedByMemory(options) ? startKids : maxKids
-  const fitText = `memory is enough for ${formatKidCount(kids)}${fewerNote}: ${describeMemory(memory)}\n`
+  const fitText = `memory is enough for ${pluralize(kids, 'kid')}${fewerNote}: ${describeMemory(memory)}\n`
   return `${fitText}${heapWarning(memory, startedKidCount, probeHeapLimit(options))}`
 }
 
@@ -75,10 +75,6 @@ function describeMemory(memory: MemoryReading): string {
   const sizes = [memory.limit, bytesUsedByOthers(memory), expectedKidBytes(memory)]
   const [all, others, each] = sizes.map((bytes) => formatBytes(bytes))
   return `other processes use ${others} of ${all}, and each kid may need ${each}`
-}
-
-function formatKidCount(count: number): string {
-  return pluralize(count, 'kid')
 }
 
 /** Only flags that change the heap size are passed on, because others may load modules. */

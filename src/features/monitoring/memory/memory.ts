@@ -1,6 +1,6 @@
 /** Measures the memory available to kids, once per second, for pools whose size depends on it. */
 
-import { extraKidsThatFit, type MemoryReading } from '../../../core/pool/memory.js'
+import type { MemoryReading } from '../../../core/pool/memory.js'
 import type { Options } from '../../../options/registry.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
 import { lowestMemoryLimit } from '../../../system/processes/memory-limit.js'
@@ -52,11 +52,6 @@ export function memoryForKids(
   parent: PoolMemoryInput & Pick<ParentView, 'options'>,
 ): MemoryReading | undefined {
   return isLimitedByMemory(parent.options) ? measurePoolMemory(parent) : undefined
-}
-
-/** How many more kids fit into memory now. */
-export function availableBytesForKids(parent: PoolMemoryInput): number {
-  return extraKidsThatFit(measurePoolMemory(parent), parent.state.kids.size)
 }
 
 /** Like `memoryForKids`, but also for a pool whose size the user has set. */

@@ -58,22 +58,6 @@ export class HeapTrend {
   }
 }
 
-/** Follows the resident memory of a kid: only a new peak, clearly above the last, is a rise. */
-export class PeakTracker {
-  #peakBytes: number
-
-  constructor(peakBytes: number) {
-    this.#peakBytes = peakBytes
-  }
-
-  /** Returns whether this is a rise. */
-  recordReading(bytes: number, limit: number): boolean {
-    const isRise = isGrowth(bytes - this.#peakBytes, limit)
-    if (isRise) this.#peakBytes = bytes
-    return isRise
-  }
-}
-
 /** Whether the profiler, or the collection that it forces, could make V8 give up. */
 export function isHeapTight({ used, limit }: HeapReading): boolean {
   return used >= tightHeapShare * limit

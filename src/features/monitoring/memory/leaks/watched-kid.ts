@@ -3,7 +3,7 @@
 import type { HeapCommand } from '../../../../protocol/commands.js'
 import { type HeapReading, MessageJoiner } from '../protocol.js'
 import { RemoteProfiler } from './profiler.js'
-import { HeapTrend, hasRoomOnReserve, isHeapTight, PeakTracker } from './rules.js'
+import { HeapTrend, hasRoomOnReserve, isGrowth, isHeapTight } from './rules.js'
 
 /** Sampling ends if a kid has not grown for as long as it had lived before, but at least this. */
 const minSamplingMs = 60_000
@@ -32,7 +32,7 @@ export class WatchedKid {
   /** The kid was past a mark, and only the backoff has kept it. */
   wasExemptByBackoff = false
   readonly #messageJoiner = new MessageJoiner()
-  readonly #peaks: { memory?: PeakTracker; maxRss?: PeakTracker } = {}
+  readonly #peakBytes: { memory?: number; maxRss?: number } = {}
 
   constructor(
     start: Pick<WatchedKid, 'number' | 'upAt' | 'initialBytes'>,
@@ -53,10 +53,15 @@ export class WatchedKid {
     return hasHadRoomOnReserve && lastReading !== undefined && hasRoomOnReserve(lastReading, true)
   }
 
-  /** Records the kid's resident memory against one of two limits. Returns whether it has risen. */
+  /**
+   * Records the kid's resident memory against one of two limits. Returns whether it has risen: only
+   * a new peak, clearly above the last, is a rise.
+   */
   recordResidentBytes(kind: 'memory' | 'maxRss', bytes: number, limit: number): boolean {
-    this.#peaks[kind] ??= new PeakTracker(this.initialBytes ?? bytes)
-    return this.#peaks[kind].recordReading(bytes, limit)
+    this.#peakBytes[kind] ??= this.initialBytes ?? bytes
+    const isRise = isGrowth(bytes - this.#peakBytes[kind], limit)
+    if (isRise) this.#peakBytes[kind] = bytes
+    return isRise
   }
 
   /** Samples a kid that grows and may well be healthy, unless that could harm it. */
