@@ -6,6 +6,9 @@
 import type { Socket } from 'node:net'
 import { type Readable, Writable } from 'node:stream'
 import { firstLineOfError } from '../../../common/errors.js'
+import { isDrainAbortError } from '../../../kid/runtime/handler/drain-abort.js'
+import type { Kid } from '../../../kid/runtime/handler/handler.js'
+import { resolveSlot } from '../../../kid/runtime/unlimited-slot.js'
 import { cancelResetOnClose, pollPeerState, resetOnClose } from '../../../system/descriptors.js'
 import { PipedSources } from '../sockets/piped-sources.js'
 import {
@@ -15,7 +18,7 @@ import {
 } from '../sockets/transfer-progress.js'
 import { ScgiClientError } from './client-error.js'
 import { descriptorOf } from './descriptor.js'
-import { formatErrorResponse } from './error-response.js'
+import { formatErrorResponse, logMissingResponse } from './error-response.js'
 
 type WriteCallback = (error?: Error | null) => void
 
@@ -30,20 +33,6 @@ const maxPipePolls = 50
 const endPollIntervalMs = 1_000
 const maxSilentPolls = 30
 
-/** What a response needs to know of its request, and reports to it. */
-export interface ResponseOwner {
-  /** Called before the connection is reset for a send timeout. */
-  onSendTimeout(): void
-  /** The handler has written after its return had ended the response. */
-  onLateWrite(): void
-  /** The response was ended without any output, and a 500 is sent instead. */
-  onMissingResponse(): void
-  /** Whether `kid.gone` is aborted. */
-  isClientGone(): boolean
-  /** Whether `kid.signal` has caused this error. */
-  isDrainAbort(error: Error | null): boolean
-}
-
 /**
  * Applies the socket's backpressure. Fails with an ScgiClientError if the client disconnects or
  * reads nothing for `timeoutMs`.
@@ -54,7 +43,8 @@ export interface ResponseOwner {
 export class Response extends Writable {
   readonly #socket: Socket
   readonly #timeoutMs: number
-  readonly #owner: ResponseOwner | undefined
+  readonly #kid: Kid
+  readonly #onLateWrite: (kid: Kid) => void
   #sendTimer: IdleTimer | undefined
   #pipes: PipedSources | undefined
   #wasPipedWithoutEnd = false
@@ -73,11 +63,13 @@ export class Response extends Writable {
    */
   firstBytes: string | undefined
 
-  constructor(socket: Socket, timeoutMs: number, owner?: ResponseOwner) {
+  /** `onLateWrite` is called if the handler writes after its return has ended the response. */
+  constructor(socket: Socket, timeoutMs: number, kid: Kid, onLateWrite: (kid: Kid) => void) {
     super()
     this.#socket = socket
     this.#timeoutMs = timeoutMs
-    this.#owner = owner
+    this.#kid = kid
+    this.#onLateWrite = onLateWrite
     // This fails only if the client has already disconnected.
     resetOnClose(descriptorOf(socket))
     // Ignore errors, so that a disconnect cannot crash a handler that has finished writing.
@@ -175,13 +167,13 @@ export class Response extends Writable {
 
   // biome-ignore lint/suspicious/noExplicitAny: every overload is forwarded unchanged
   override write(chunk: unknown, encoding?: any, callback?: WriteCallback): boolean {
-    if (this.#wasEndedByReturn) this.#owner?.onLateWrite()
+    if (this.#wasEndedByReturn) this.#onLateWrite(this.#kid)
     return super.write(chunk, encoding, callback)
   }
 
   // biome-ignore lint/suspicious/noExplicitAny: every overload is forwarded unchanged
   override end(chunk?: any, encoding?: any, callback?: () => void): this {
-    if (this.#wasEndedByReturn && chunk?.length > 0) this.#owner?.onLateWrite()
+    if (this.#wasEndedByReturn && chunk?.length > 0) this.#onLateWrite(this.#kid)
     super.end(chunk, encoding, callback)
     // `_final` runs only in the next tick, and the process may exit before that.
     const isFlushed =
@@ -206,11 +198,11 @@ export class Response extends Writable {
 
   override _final(callback: WriteCallback): void {
     if (!this.hasSent) {
-      if (this.#owner?.isClientGone()) {
+      if (this.#kid.gone?.aborted) {
         this.failAsDisconnected()
         return
       }
-      this.#owner?.onMissingResponse()
+      logMissingResponse(this.#kid)
       this.#sendChunk(Buffer.from(formatErrorResponse(500)), undefined)
     }
     this.#markComplete()
@@ -228,8 +220,8 @@ export class Response extends Writable {
   /** Sends an error response if nothing has been sent yet, as when `pipeline()` fails at once. */
   #closeUnfinished(error: Error | null): void {
     const isClientError = error instanceof ScgiClientError
-    const isGone = !isClientError && this.#owner?.isClientGone() === true
-    const status = isClientError ? error.status : this.#owner?.isDrainAbort(error) ? 503 : 500
+    const isGone = !isClientError && this.#kid.gone?.aborted === true
+    const status = isClientError ? error.status : isDrainAbortError(error, this.#kid) ? 503 : 500
     const socket = this.#socket
     this.hasClientFailed = isClientError || isGone
     if (error !== null && status !== undefined && !isGone && !this.hasSent && socket.writable) {
@@ -269,7 +261,7 @@ export class Response extends Writable {
     this.#sendTimer = startIdleTimer(progress, this.#timeoutMs, () => {
       this.#sendTimer = undefined
       if (socket.writableLength === 0 && !socket.writableEnded) return
-      this.#owner?.onSendTimeout()
+      resolveSlot(this.#kid).markCut()
       const message = `the client read nothing for ${this.#timeoutMs} ms`
       this.destroy(new ScgiClientError('ERR_SCGI_SEND_TIMEOUT', message))
     })

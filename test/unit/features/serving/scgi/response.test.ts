@@ -7,7 +7,9 @@ import t from 'tap'
 import { Response } from '../../../../../src/features/serving/scgi/response.js'
 import { withTimeout } from '../../../../support/harness/processes.js'
 
-const noTimeout = Number.POSITIVE_INFINITY
+function createResponse(socket: Socket): Response {
+  return new Response(socket, Number.POSITIVE_INFINITY, {} as never, () => {})
+}
 
 /** A socket whose writes fail. It emits its own error only after the write callback has run. */
 function failingSocket(): Socket {
@@ -22,7 +24,7 @@ t.test(
   "SCGI response: a failed write gives ERR_SCGI_CLIENT_GONE, even before the socket's error",
   async (t) => {
     for (const isCorked of [false, true]) {
-      const response = new Response(failingSocket(), noTimeout)
+      const response = createResponse(failingSocket())
       const closed = once(response, 'close')
       if (isCorked) response.cork()
       response.write('a')
@@ -42,7 +44,7 @@ t.test(
 
 t.test('SCGI response: being destroyed by its handler is not a client error', async (t) => {
   const socket = new Duplex({ read() {}, write() {} }) as Socket
-  const response = new Response(socket, noTimeout)
+  const response = createResponse(socket)
   response.write('a')
   response.destroy()
   await withTimeout(once(socket, 'close'), 'the socket to close')
@@ -53,7 +55,7 @@ t.test('SCGI response: fails immediately on a socket that has already closed', a
   const socket = failingSocket()
   socket.destroy()
   await withTimeout(once(socket, 'close'), 'the socket to close')
-  const response = new Response(socket, noTimeout)
+  const response = createResponse(socket)
   t.ok(response.destroyed)
   t.match(response.errored, { code: 'ERR_SCGI_CLIENT_GONE' })
 })

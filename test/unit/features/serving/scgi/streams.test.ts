@@ -233,7 +233,9 @@ test('SCGI: request observers get the method, URL and client from the web server
 test('SCGI response: retains its first 4 KiB only if a request observer needs them', async (t) => {
   for (const firstBytes of [undefined, '']) {
     const { socket, peer } = connectPair(t)
-    const response = Object.assign(new Response(socket, Infinity), { firstBytes })
+    const response = Object.assign(new Response(socket, Infinity, {} as never, () => {}), {
+      firstBytes,
+    })
     t.equal(response.hasStarted, false)
     response.cork()
     for (const part of ['a', 'b', 'c']) response.write(part.repeat(3_000))
@@ -249,7 +251,8 @@ test('SCGI response: sendTimeout counts only while data is unsent, however late 
   const clock = new FakeClock(t)
   const { socket, peer } = connectPair(t)
   let timeoutCount = 0
-  const response = new Response(socket, 1_000, { onSendTimeout: () => timeoutCount++ } as never)
+  const kid = { [slotKey]: { markCut: () => timeoutCount++ } }
+  const response = new Response(socket, 1_000, kid as never, () => {})
   const pass = async (durationMs: number) => {
     clock.advance(durationMs)
     await runTurns()
