@@ -7,7 +7,8 @@ import { isSafeMethod } from './request-headers.js'
 /** The gRPC health stream. It never ends, and its clients must learn of a shutdown at once. */
 const grpcHealthWatchPath = '/grpc.health.v1.Health/Watch'
 
-interface RequestHead {
+/** The start of a request, in HTTP/1 or HTTP/2. An `IncomingMessage` is one. */
+export interface RequestHead {
   readonly method?: string | undefined
   readonly url?: string | undefined
   readonly headers: IncomingHttpHeaders

@@ -6,14 +6,19 @@ import { AbandonedRequest } from './abandoned.js'
 import type { ClientProgress } from './limits/client-progress.js'
 import { classifyResponse, mostDemandingKind } from './response-kind.js'
 
-/**
- * Undocumented Node.js fields: the timeout in the `Keep-Alive` header, whether `Connection: close`
- * was sent, and the serialized headers.
- */
+/** With the undocumented fields of Node.js. An HTTP/2 response has none of them. */
 export type Response = ServerResponse & {
+  /** The timeout in the `Keep-Alive` header. */
   _keepAliveTimeout?: number
+  /** Whether `Connection: close` was sent. */
   _last?: boolean
+  /** The serialized headers. `getHeader()` does not return what was passed to `writeHead()`. */
   readonly _header?: string | null
+  readonly _headerSent?: boolean
+  /** Some releases, such as 22.12, keep a header's value as text. */
+  readonly _contentLength?: number | string | null
+  /** False for HEAD, 204 and 304. */
+  readonly _hasBody?: boolean
 }
 
 /**

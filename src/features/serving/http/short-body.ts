@@ -1,30 +1,15 @@
 /** Detects a response that the app has ended with fewer bytes than its Content-Length. */
 
-import type { ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { delegatesBody } from '../../../kid/runtime/requests.js'
-
-/**
- * Undocumented Node.js fields. `getHeader()` does not return what was passed to `writeHead()`, and
- * `strictContentLength` would throw in the app. An HTTP/2 response has none of them.
- */
-type SerializedResponse = ServerResponse & {
-  readonly _header?: string | null
-  /** Some releases, such as 22.12, keep a header's value as text. */
-  readonly _contentLength?: number | string | null
-  /** False for HEAD, 204 and 304. */
-  readonly _hasBody?: boolean
-}
+import type { Response } from './responses.js'
 
 /**
  * `startOffset` is the socket's `bytesWritten` when the request arrived. The bytes of interim and
  * pipelined responses since then can hide a short body, but never make a whole one look short.
+ * `strictContentLength` is no substitute, because it would throw in the app.
  */
-export function isBodyShort(
-  response: SerializedResponse,
-  socket: Socket,
-  startOffset: number,
-): boolean {
+export function isBodyShort(response: Response, socket: Socket, startOffset: number): boolean {
   const { _header: header, _contentLength: contentLength } = response
   if (!header || !contentLength || !response._hasBody) return false
   const isShort = socket.bytesWritten - startOffset < header.length + Number(contentLength)

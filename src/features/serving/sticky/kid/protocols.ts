@@ -1,7 +1,7 @@
 /** How each protocol names a session, in a request and in the response that creates it. */
 
-import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
-import { isSubscription } from '../../http/response-kind.js'
+import type { IncomingMessage } from 'node:http'
+import { isSubscription, type RequestHead } from '../../http/response-kind.js'
 
 /** `MCP` is the Streamable HTTP transport, and `MCP over SSE` the one that it replaced. */
 export type SessionProtocol = 'Socket.IO' | 'MCP' | 'MCP over SSE' | 'cookie'
@@ -9,13 +9,6 @@ export type SessionProtocol = 'Socket.IO' | 'MCP' | 'MCP over SSE' | 'cookie'
 export interface Session {
   readonly protocol: SessionProtocol
   readonly id: string
-}
-
-/** The start of a request, in HTTP/1 or HTTP/2. An `IncomingMessage` is one. */
-export interface RequestHead {
-  readonly method?: string | undefined
-  readonly url?: string | undefined
-  readonly headers: IncomingHttpHeaders
 }
 
 /** The header of MCP's Streamable HTTP, in both directions. */

@@ -3,6 +3,7 @@
 import type { ServerResponse } from 'node:http'
 import type { ServerHttp2Stream } from 'node:http2'
 import { loadBuiltinModule } from '../../../../common/builtins.js'
+import type { RequestHead } from '../../http/response-kind.js'
 import {
   findEngineIoSession,
   findSseSession,
@@ -10,7 +11,6 @@ import {
   isEventStream,
   mayOpenSseSession,
   mcpSessionHeader,
-  type RequestHead,
   readSetCookie,
   type Session,
 } from './protocols.js'

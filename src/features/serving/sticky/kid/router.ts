@@ -8,6 +8,7 @@ import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import { type Slot, slotOf } from '../../../../kid/runtime/contract.js'
 import { bindToOwnContext, runOnEmptyStack } from '../../../../kid/runtime/handler/fresh-context.js'
 import type { Relay, RequestRouter, RequestSource } from '../../http/request-router.js'
+import type { RequestHead } from '../../http/response-kind.js'
 import { BodyCopy } from './body-copy.js'
 import { SessionDrain, type SessionRequest } from './drain.js'
 import { acknowledgeRequest, RequestRelay, UpgradeRelay } from './http1-relay.js'
@@ -18,7 +19,6 @@ import {
   isLongPollOrStream,
   isSessionless,
   mayOpenSession,
-  type RequestHead,
   type Session,
 } from './protocols.js'
 import { type ResponseObserver, watchResponse } from './response-watch.js'

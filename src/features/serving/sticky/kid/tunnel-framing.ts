@@ -5,17 +5,11 @@
  */
 
 import type { ServerResponse } from 'node:http'
+import type { Response } from '../../http/responses.js'
 import { framedBodyByte } from './tunnels.js'
 
-/** Undocumented fields of Node.js. `_hasBody` is false for HEAD, 204 and 304. */
-type SerializedResponse = ServerResponse & {
-  readonly _header?: string | null
-  readonly _headerSent?: boolean
-  readonly _hasBody?: boolean
-}
-
 /** In the owner: sends such a body in chunks, with its head unchanged. Call it before the app. */
-export function frameUnboundedBody(response: SerializedResponse): void {
+export function frameUnboundedBody(response: Response): void {
   const ownWriteHead = Object.hasOwn(response, 'writeHead') ? response.writeHead : undefined
   const writeHead = function (this: ServerResponse, ...args: unknown[]) {
     // Look it up now, because Express replaces the prototype of each response.
@@ -30,7 +24,7 @@ export function frameUnboundedBody(response: SerializedResponse): void {
   response.writeHead = writeHead
 }
 
-function endsWithConnection(response: SerializedResponse): boolean {
+function endsWithConnection(response: Response): boolean {
   const { _header: head, _headerSent: isSent, _hasBody: hasBody, chunkedEncoding } = response
   if (chunkedEncoding || !hasBody || !head || isSent) return false
   return !/\r\ncontent-length:/i.test(head)

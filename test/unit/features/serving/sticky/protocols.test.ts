@@ -4,12 +4,12 @@ import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
 import { brotliCompressSync, deflateSync, gzipSync } from 'node:zlib'
 import { test } from 'tap'
+import type { RequestHead } from '../../../../../src/features/serving/http/response-kind.js'
 import {
   findSessions,
   isLongPollOrStream,
   isSessionless,
   mayOpenSession,
-  type RequestHead,
 } from '../../../../../src/features/serving/sticky/kid/protocols.js'
 import { watchResponse } from '../../../../../src/features/serving/sticky/kid/response-watch.js'
 import { stickyOptionDefinitions } from '../../../../../src/options/definitions/sticky.js'
