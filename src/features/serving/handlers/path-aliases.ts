@@ -2,6 +2,7 @@
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
+import { listDirectoriesUpFrom } from '../../../common/directory.js'
 
 /** No package has such a name. */
 const aliasOnlyPattern = /^(@\/|[~$#])/
@@ -11,18 +12,11 @@ const configNamePattern = /^[jt]sconfig(\..+)?\.json$/
 /** `name` is from Node's error. For an `import`, that is only the part that would name a package. */
 export function isPathAlias(name: string, importer: string): boolean {
   if (aliasOnlyPattern.test(name)) return true
-  for (
-    let folder = dirname(importer);
-    basename(folder) !== 'node_modules';
-    folder = dirname(folder)
-  ) {
-    if (
-      readConfigs(folder).some(
-        (text) => isInPaths(name, text) || isUnderBaseUrl(name, text, folder),
-      )
-    )
-      return true
-    if (folder === dirname(folder)) break
+  for (const folder of listDirectoriesUpFrom(dirname(importer))) {
+    if (basename(folder) === 'node_modules') break
+    const definesAlias = (text: string) =>
+      isInPaths(name, text) || isUnderBaseUrl(name, text, folder)
+    if (readConfigs(folder).some(definesAlias)) return true
   }
   return false
 }

@@ -346,7 +346,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
     }
     clientProgress.pollDelivery(now)
     if (!this.hasRelayTimeout) clientProgress.enforceSendTimeout(this)
-    if (this.queue.state === 'waits') clientProgress.excludeSlotWait(tickMs)
+    if (this.queue.state === 'waits') clientProgress.extendTimeouts(tickMs)
     // The rest of the request body may have arrived after the response.
     this.#releaseSlotIfFlushed(now)
     this.#keepAlive.updateNodeTimer()

@@ -4,13 +4,14 @@
  */
 
 import type { Kid } from '../../../../kid/runtime/handler/handler.js'
-import { close, peek, pollPeerState } from '../../../../system/descriptors.js'
+import { close } from '../../../../system/descriptors.js'
 import { hasFacility } from '../../../../system/facilities.js'
 import { mayHaveDescendant } from '../../../../system/processes/descendants.js'
 import { readOpenFileState } from '../../../../system/processes/open-file.js'
 import { readFdTarget } from '../../../../system/processes/proc.js'
 import { sessionOf } from '../../../../system/processes/process.js'
 import { closeWithLingering } from '../../sockets/close-descriptor.js'
+import { hasClosedWithoutInput } from '../../sockets/empty-close.js'
 
 const minPollIntervalMs = 10
 const maxPollIntervalMs = 1_000
@@ -45,8 +46,7 @@ export function waitUntilReleased(fd: number, pid: number, exited: Promise<void>
 
 /** Closes the kid's copy. Lingering would take input and output away from any other holder. */
 export async function closeSharedSocket(fd: number, programPid: number, kid: Kid): Promise<void> {
-  const isFullyRead = pollPeerState(fd) !== 'open' && peek(fd, new Uint8Array(1)) === 0
-  if (isFullyRead || mayHaveOtherHolder(fd, programPid)) close(fd)
+  if (hasClosedWithoutInput(fd) || mayHaveOtherHolder(fd, programPid)) close(fd)
   else await new Promise<void>((resolve) => closeWithLingering(fd, kid, resolve))
 }
 

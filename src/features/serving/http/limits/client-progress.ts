@@ -129,14 +129,9 @@ export class ClientProgress {
     this.stopSendTimeout()
   }
 
-  /** Leaves time that the request has spent waiting for a slot out of its timeout. */
-  excludeSlotWait(waitedMs: number): void {
-    this.#phaseStartedAt += waitedMs
-  }
-
   /**
    * Extends the timeouts after the event loop was blocked, because the client's data may be waiting
-   * unread.
+   * unread. Also leaves out time that the request has spent waiting for a slot.
    */
   extendTimeouts(delayMs: number): void {
     this.#phaseStartedAt += delayMs
