@@ -19,8 +19,8 @@ import { beginRequest } from './kid-entry.js'
  * A fake kid that serves requests one after another, each taking `lasted` milliseconds.
  * `readRecords` reads its entry like the parent.
  */
-function newKid(size = entrySizeBytes) {
-  const memory = new ArrayBuffer(size)
+function newKid() {
+  const memory = new ArrayBuffer(entrySizeBytes)
   const entry = new EntryWriter(memory)
   const notableRequests = new FailedAndSlowRequests()
   let begunAt = 1
