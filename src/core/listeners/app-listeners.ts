@@ -87,8 +87,9 @@ function classifyClose(
     return isStarting || isLateProbe ? 'keep' : 'close'
   }
   const isRecent = now - opened.at < maxProbeMs
-  if (isStarting)
-    return isRecent || !state.pool.hasEverBeenUp || opened.by === kid.number ? 'free' : 'keep'
+  // A port that is older than the kid comes from its predecessor, and may have clients.
+  const isNew = (isRecent && opened.at > kid.spawnedAt) || opened.by === kid.number
+  if (isStarting) return isNew || !state.pool.hasEverBeenUp ? 'free' : 'keep'
   // The clients of a kid's only port wait for its replacement. A port may have several listeners.
   const hasOtherPort = [...(kid.servedListeners ?? [])].some(
     (other) => opened.port === undefined || getListener(state, other).opened?.port !== opened.port,

@@ -237,7 +237,7 @@ test('app listeners: a port is freed at once only if its server was a probe', as
   for (const [who, ageMs, otherPort, isFreed] of [
     ['first kid', 60_000, undefined, true],
     ['starting kid', 60_000, undefined, true],
-    ['replacement', 999, undefined, true],
+    ['replacement', 0, undefined, false],
     ['replacement', 1_000, undefined, false],
     ['running kid', 999, 81, true],
     ['running kid', 1_000, 81, false],
@@ -265,5 +265,26 @@ test('app listeners: a port is freed at once only if its server was a probe', as
     listenAt(scenario, kid, [0])
     scenario.dispatch({ type: 'listeningChanged', kid, listener: 0, on: false })
     t.equal(!scenario.listener(0).open, isFreed, `${who}, ${ageMs} ms, other port ${otherPort}`)
+  }
+})
+
+test('app listeners: a port that two starting kids probe is freed by the second', async (t) => {
+  for (const [ageMs, isFreed] of [
+    [999, true],
+    [1_000, false],
+  ] as const) {
+    const scenario = new Scenario({ startKids: 3, isBacklogLengthKnown: [], appsCallListen: true })
+    for (let count = 0; count < 3; count++) scenario.turn()
+    scenario.receiveLine(1, 'idle 1')
+    scenario.advance(100)
+    scenario.backlogs[0] = 0
+    scenario.dispatch({ type: 'opened', listener: 0, depthKnown: true, port: 80 })
+    for (const kid of [2, 3]) listenAt(scenario, kid, [0])
+    scenario.advance(ageMs)
+    for (const kid of [2, 3]) {
+      t.ok(scenario.listener(0).open)
+      scenario.dispatch({ type: 'listeningChanged', kid, listener: 0, on: false })
+    }
+    t.equal(!scenario.listener(0).open, isFreed, `${ageMs} ms`)
   }
 })
