@@ -8,6 +8,8 @@ import pTimeout from 'p-timeout'
 import { adjustedNow, setAdjustedTimeout } from './adjusted-timeout.js'
 
 const hasProc = existsSync('/proc/self')
+/** The flag in /proc/PID/stat of a process that has forked, but not called exec() yet. */
+const PF_FORKNOEXEC = 0x40
 
 /**
  * The default timeout of any wait. It is far more than a busy machine needs, and less than the 30 s
@@ -46,7 +48,8 @@ export function readProcStat(pid: number) {
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
     const [state = '', parent = ''] = fields
     const name = stat.slice(stat.indexOf('(') + 1, stat.lastIndexOf(')'))
-    return { name, state, parent: Number(parent), policy: Number(fields[38]) }
+    const hasExeced = (Number(fields[6]) & PF_FORKNOEXEC) === 0
+    return { name, state, parent: Number(parent), policy: Number(fields[38]), hasExeced }
   } catch {
     return undefined
   }
@@ -108,9 +111,12 @@ function hasInEnvironment(pid: number, mark: string): boolean {
   }
 }
 
-/** Whether a process is the new parent of an upgrade. */
+/**
+ * Whether a process is the new parent of an upgrade. Until its exec(), any child of an upgraded
+ * parent shows that parent's environment.
+ */
 export function isNewParent(pid: number): boolean {
-  return hasInEnvironment(pid, 'PREFORKD_BEQUEST=')
+  return readProcStat(pid)?.hasExeced === true && hasInEnvironment(pid, 'PREFORKD_BEQUEST=')
 }
 
 /**
