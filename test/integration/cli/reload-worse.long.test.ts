@@ -72,11 +72,16 @@ test('reload: a release that is deployed with more failures is said to have done
   site.link('two', failingOn('/upload'))
   const command = reload('--canary', '10m')
   await run.logged(/^canary: generation 2 runs/)
+  // No more requests than that, because ten failures would reject the release.
+  const statuses = new Set<number | undefined>()
   await waitUntil(async () => {
-    await sendRequest(run, '/upload')
+    statuses.add((await sendRequest(run, '/upload')).status)
+    return statuses.has(200) && statuses.has(500)
+  }, 'a request to each release')
+  await waitUntil(async () => {
     const { canary } = await site.status()
     return canary !== null && canary.new.errors > 0 && canary.old.requests > 0
-  }, 'a request to each release')
+  }, 'both requests to be counted')
   await site.ctl('promote')
   t.equal(await command.end(t), 0)
   t.match(command.stdout, /two did worse than the old release: .*; \d+ of \d+ requests failed/)
