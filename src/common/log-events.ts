@@ -39,7 +39,7 @@ export const logEvents = [
   'kid.start_slow', // warn: Not ready after 10 s, or a required port is not open yet.
   'kid.not_listening', // warn: After a minute. The app may need `listen: 'off'`.
   'kid.start_timed_out', // warn: It missed `readyTimeout`.
-  'kid.draining', // info: If frequent, raise the limit that it names, or `maxSpare`.
+  'kid.draining', // info: Normal. If frequent, raise the limit that it names, or `maxSpare`.
   'kid.idle_connections_closed', // info: Too many draining kids held only idle connections.
   'kid.blocked', // warn
   'kid.suspended', // warn: It is stopped by a signal and missed a timeout, but may resume.
@@ -94,7 +94,7 @@ export const logEvents = [
   'listener.port_variable_used', // info
   'listener.port_variable_ignored', // info: `PORT` is not a port number.
   'listener.owner_only', // info: Only the server's user can connect.
-  'listener.loopback_only', // warn: The container is unreachable. If intended, set `listen`.
+  'listener.loopback_only', // warn: Only the container can connect. If intended, set `listen`.
   'listener.opened', // info: A shared address that `server.ready` did not name.
   'listener.unused', // debug: The app has closed its server.
   'listener.activation_unused', // warn
@@ -216,13 +216,13 @@ export const logEvents = [
   'supervisor.reload_refused', // error
   'supervisor.server_stopped', // info: It is not restarted.
   'supervisor.server_restarting', // error
-  'supervisor.server_failed', // error: Only a reload starts it again.
+  'supervisor.server_failed', // error: It stays down until a reload or `start NAME`.
   'supervisor.server_skipped', // warn: It runs outside the list, which leaves it alone.
 
   // Logged in a kid.
   'preforkd.app.awaiting_listen', // info: The file exports an app, and has not listened for 3 s.
   'preforkd.app.finished', // info: It runs again at the next reload.
-  'preforkd.app.unexpected_listen', // warn: `listen` is off, so only this kid serves it.
+  'preforkd.app.unexpected_listen', // warn: Only this kid serves the address.
   'preforkd.listener.not_shared', // warn: Add the address to `listen`.
   'preforkd.listener.limit_reached', // warn: Too many shared ports. See limits.md.
   'preforkd.listener.dropped', // warn: After 5 s, the reload continues without this port.
@@ -270,7 +270,7 @@ export const logEvents = [
   'preforkd.debugger.listening', // info
   'preforkd.debugger.port_in_use', // info: The previous kid still has it.
   'preforkd.debugger.closing', // info
-  'preforkd.node.untested', // warn: An internal has changed. Update preforkd, or change Node.js.
+  'preforkd.node.untested', // warn: Its internals differ. Update preforkd, or change Node.js.
 ] as const
 
 export type LogEvent = (typeof logEvents)[number]

@@ -81,8 +81,8 @@ The variable \`PREFORKD_CONFIG\` has the same effect as \`--config\`.
 
 ## What a reload changes
 
-${wrapText(`A reload applies changed options to the new kids. The exceptions need an upgrade, or a
+${wrapText(`A reload applies changed options to the new kids. Those below need an upgrade, or a
 stop and a start. A reload is refused if one of these has changed: ${optionsRequiring('upgrade')}.
-For these, it only warns: ${optionsRequiring('restart')}. Even an upgrade keeps batch
+It only warns for ${optionsRequiring('restart')}. Even an upgrade keeps batch
 \`scheduling\`, and the \`backlog\` of open addresses.`)}`
 }

@@ -82,7 +82,7 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
         },
       }
     },
-    // Draining kids with their requests and time left, and what they have cut off `?since=UNIX_MS`.
+    // Draining kids, their requests and time left, and work cut off since `?since=UNIX_MS`.
     '/drains': ({ query, isTrusted }) => {
       if (!isTrusted) throw new HttpError(403, 'unfinished work is shown only with statusFull')
       return { body: collector.drainCuts.report(Number(query.get('since'))) }

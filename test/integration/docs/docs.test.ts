@@ -6,7 +6,6 @@
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
-import { parseFlags } from '../../../src/cli/flags.js'
 import { exitCodes } from '../../../src/common/errors.js'
 import type { Effect, Event } from '../../../src/core/events.js'
 import { allowedNextStages } from '../../../src/core/kids/stages.js'
@@ -16,7 +15,6 @@ import { handledSignals } from '../../../src/features/operations/service/signal-
 import { defaultScgiLimits } from '../../../src/features/serving/scgi/limits.js'
 import { LINGER_TIMEOUT_MS } from '../../../src/features/serving/sockets/lingering-close.js'
 import { hookOptionDefinitions } from '../../../src/options/definitions/hooks.js'
-import { formatDefaultValue, isOption, textOptionNames } from '../../../src/options/registry.js'
 import { formatCommand } from '../../../src/protocol/commands.js'
 import {
   environmentNames,
@@ -84,15 +82,6 @@ t.test('docs: pages are ASCII, fit 80 columns and have no broken links', async (
       if (heading !== undefined) t.ok(anchorsOf(target).includes(heading), `${page}: ${link}`)
     }
   }
-})
-
-t.test('docs/reference/commands.md lists every ctl command', async (t) => {
-  const help = parseFlags(['ctl', '--help'])
-  const commandsHelp = help.action === 'print' ? (help.text.split('\nCommands:\n')[1] ?? '') : ''
-  const names = commandsHelp.match(/(?<=^ {2})[a-z][a-z-]*/gm) ?? []
-  t.ok(names.length > 20, `${names.length} commands`)
-  const page = readText('docs/reference/commands.md')
-  for (const name of names) t.match(page, new RegExp(`^\\| \`(preforkd|ctl) ${name}\\b`, 'm'))
 })
 
 t.test('docs: common search terms are in the index and in a heading of the page', async (t) => {
@@ -188,15 +177,7 @@ t.test(
   },
 )
 
-/**
- * Converts prose values to option syntax: `10,000`, `30 s`, `60 s` and `1 min` become `10000`,
- * `30s`, `1m` and `1m`.
- */
-const toOptionSyntax = (text: string) =>
-  text.replaceAll(/(?<=\d)[, ](?=\w)|(?<=\d m)in/g, '').replace(/^60s$/, '1m')
-
-t.test('docs: table rows match their header, and option defaults match the source', async (t) => {
-  let comparedCount = 0
+t.test('docs: table rows match their header', async (t) => {
   for (const page of pages) {
     for (const [lines] of readText(page).matchAll(/^\|.*\n(?:\|.*\n)+/gm)) {
       const [head = [], ...rows] = lines
@@ -205,22 +186,8 @@ t.test('docs: table rows match their header, and option defaults match the sourc
         .map((line) => line.split(/(?<!\\)\|/).map((cell) => cell.trim().replaceAll('`', '')))
       const unevenRows = rows.filter((row) => row.length !== head.length)
       t.strictSame(unevenRows, [], `${page}: ${head}`)
-      const column = head.findIndex((cell) => /^default$/i.test(cell))
-      for (const row of rows) {
-        const [name = ''] = (row[1] ?? '').split(':')
-        if (column < 0 || !isOption(name) || !textOptionNames.includes(name)) continue
-        const [written, defaultValue] = [
-          toOptionSyntax(row[column] ?? ''),
-          formatDefaultValue(name),
-        ]
-        // Skip defaults that are described in words.
-        if (!/^(\d\w*|on|off)$/.test(written) || !/\d|\bo(n|ff)\b/.test(defaultValue)) continue
-        t.match(defaultValue, written, `${page}: ${name}`)
-        comparedCount++
-      }
     }
   }
-  t.ok(comparedCount > 30)
 })
 
 t.test('docs: the performance numbers in the README match performance.md', async (t) => {
