@@ -4,8 +4,8 @@ import { closeSync, readFileSync } from 'node:fs'
 import { tryStat } from '../../common/directory.js'
 
 /** Parses the pipe's JSON, and closes it. Call this before any user code runs. */
-export function readStartupPipe(fd: number, encoding: BufferEncoding): unknown {
-  const text = readFileSync(fd, encoding)
+export function readStartupPipe(fd: number): unknown {
+  const text = readFileSync(fd, 'utf8')
   closeSync(fd)
   // Up to Node.js 22, `require` resolves no symlink while the last stat without `bigint` was that
   // of a pipe or socket (nodejs/node#51142), as in readFileSync. `--permission` may deny '/'.

@@ -392,8 +392,11 @@ withTls(
       t.equal((await ask(served)).certificate, oldFingerprint, 'the old certificate serves')
     }
     const renewedPair = makeCertificate(shortTempDirectory(t))
-    // Some editors add a byte order mark.
-    writeFileSync(cert, `\ufeff${readFileSync(renewedPair.cert, 'utf8')}`)
+    // Some editors add a byte order mark, and any text may precede a PEM block.
+    writeFileSync(
+      cert,
+      `\ufeff# example.com \u2014 renewed\n${readFileSync(renewedPair.cert, 'utf8')}`,
+    )
     writeFileSync(key, `\ufeff${readFileSync(renewedPair.key, 'utf8')}`)
     await server.reload()
     t.equal((await ask(served)).certificate, fingerprint(renewedPair))

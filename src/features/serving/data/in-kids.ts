@@ -4,5 +4,5 @@ import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import { readStartupPipe } from '../../../kid/lifecycle/startup-pipe.js'
 
 export function attach({ startupInfo, handleDependencies }: KidProcess): undefined {
-  handleDependencies.data = readStartupPipe(startupInfo.settings.dataFd as number, 'utf8')
+  handleDependencies.data = readStartupPipe(startupInfo.settings.dataFd as number)
 }

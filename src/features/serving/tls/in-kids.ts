@@ -12,7 +12,7 @@ import { createTlsServers } from './kid/server.js'
 
 export function attach({ startupInfo }: KidProcess): KidFeature {
   const { settings } = startupInfo
-  const certificates = readStartupPipe(settings.certificatesFd as number, 'latin1') as Certificates
+  const certificates = readStartupPipe(settings.certificatesFd as number) as Certificates
   return {
     wrapHandler: async (handler, protocolHandler) => {
       const servers = createTlsServers(

@@ -18,7 +18,7 @@ function createKidResource({ options, listeners }: KidSpec): KidResource | undef
   const certificates = serializeCertificates(options)
   if (certificates === undefined) return undefined
   return {
-    ...openStartupPipe('certificatesFd', Buffer.from(certificates, 'latin1')),
+    ...openStartupPipe('certificatesFd', Buffer.from(certificates)),
     settings: () => ({
       tlsListeners: listeners.flatMap(({ address }, number) => (address.tls ? [number] : [])),
     }),
