@@ -191,16 +191,18 @@ for (const [kind, request] of Object.entries({ keepAlive, closing })) {
   })
 }
 
-test('large response: a stall of over 30 s ends only in a stop', {
+test('large response: a stall of over 30 s ends only in a stop, or a blocking write', {
   skip,
   timeout: 120_000,
 }, async (t) => {
   const server = await start(t, '(socket) => socket.end(body())', ['--stop-timeout', '1h'], 1)
-  await server.waitForResponses(1)
+  const blocking = await start(t, '(client) => client.write(body())', ['--blocking', 'on'], 1)
+  await Promise.all([server.waitForResponses(1), blocking.waitForResponses(1)])
   for (const stallMs of [17_000, 34_000]) await waitForStall(server, stallMs)
   t.match(server.listSockets(), 'pid=', 'the kid still has the socket')
+  await waitUntil(() => !blocking.listSockets().includes('pid='), 'the blocking kid to give up')
   await server.stop()
-  t.strictSame(await server.resumeAndStop(''), [size])
+  for (const each of [server, blocking]) t.strictSame(await each.resumeAndStop(''), [size])
 })
 
 for (const [name, handler, flags] of [

@@ -27,7 +27,7 @@ import { TransferProgress } from '../sockets/transfer-progress.js'
 import { ConnectionError, ConnectionTimeout } from './errors.js'
 
 /** Default of `BlockingConnection.timeout`. */
-const defaultTimeoutMs = 30_000
+export const defaultTimeoutMs = 30_000
 /** Default limit of `readLine`. */
 const defaultMaxLineBytes = 8_192
 /** Bytes per read(2). */

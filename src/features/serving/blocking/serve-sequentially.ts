@@ -16,7 +16,7 @@ import { formatHostPort } from '../../../system/sockets/client-name.js'
 import { enableKeepAlive } from '../../../system/sockets/keep-alive.js'
 import { closeWithLingering } from '../sockets/close-descriptor.js'
 import { offloadOutput } from '../sockets/output-offload.js'
-import { BlockingConnection } from './connection.js'
+import { BlockingConnection, defaultTimeoutMs } from './connection.js'
 import { ConnectionError } from './errors.js'
 
 /**
@@ -57,10 +57,10 @@ export function serveSequentially(
   return (fd, kid) => {
     if (tcpKeepAlive !== undefined) enableKeepAlive(fd, tcpKeepAlive)
     const connection = new BlockingConnection(fd, resetsOnFailure, onBlocking)
-    let isOffloaded = false
+    let offloadedStallMs: number | undefined
     connection.offloadOutput = () => {
       const hasGrown = offloadOutput(fd, kid)
-      isOffloaded ||= hasGrown
+      if (hasGrown) offloadedStallMs = defaultTimeoutMs
       return hasGrown
     }
     let events: ConnectionEvents | undefined
@@ -75,7 +75,7 @@ export function serveSequentially(
       events?.complete()
       const notifyClosed = () => events?.closed()
       if (!mustDrain) notifyClosed()
-      else closeWithLingering(fd, kid, notifyClosed, { isOffloaded })
+      else closeWithLingering(fd, kid, notifyClosed, offloadedStallMs)
       const queueIndex = waitingStarts.indexOf(runHandler)
       if (queueIndex >= 0) waitingStarts.splice(queueIndex, 1)
       else if (waitingStarts.length > 0) runOnEmptyStack(startNext)

@@ -13,9 +13,9 @@ export function closeWithLingering(
   fd: number,
   kid: Kid,
   onClosed: () => void,
-  { isOffloaded = false } = {},
+  offloadedStallMs?: number,
 ): void {
   const connection = new SocketConnection(fd, kid, lingeringCloseConfig)
-  connection.isOffloaded = isOffloaded
+  connection.offloadedStallMs = offloadedStallMs
   connection.start({ complete() {}, clientGone() {}, closed: onClosed })
 }
