@@ -6,7 +6,9 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
-import { listOpenFds } from '../../support/harness/processes.js'
+import { fetchBody } from '../../support/clients/http.js'
+import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { listOpenFds, waitUntil } from '../../support/harness/processes.js'
 import { CliRun, fixture, startServer } from '../../support/harness/run.js'
 import { cliPathOf, currentCheckout, install } from '../release/releases.js'
 import { Account, appSource } from './account.js'
@@ -45,6 +47,27 @@ test('CLI: with too few descriptors, one sentence names the limit to raise', asy
     `ulimit -n ${usesIoUring ? 39 : 36}; preforkd --check --handler '${handler}'`,
   )
   t.equal(enoughFdsResult.status, 0, enoughFdsResult.stderr)
+})
+
+test('CLI: under a low file size limit, an app forks and its requests are counted', async (t) => {
+  const directory = shortTempDirectory(t)
+  const [app, control] = [join(directory, 'app.cjs'), join(directory, 'control')]
+  writeFileSync(
+    app,
+    `const cluster = require('node:cluster')
+    if (cluster.isPrimary) for (let count = 0; count < 2; count++) cluster.fork()
+    else require('node:http').createServer((req, res) => res.end('ok')).listen(0, '127.0.0.1')`,
+  )
+  const script = `ulimit -f 512; exec ${preforkdCommand} --control '${control}' '${app}'`
+  const run = new CliRun(t, [script], { node: 'sh', program: '-c' })
+  await run.ready()
+  t.equal(await fetchBody(run), 'ok')
+  const readStatus = () => runInShell(t, `preforkd status --control '${control}'`)
+  await waitUntil(
+    async () => /^requests .*\b1 in total/m.test((await readStatus()).stdout),
+    'a count',
+  )
+  await run.stop(t)
 })
 
 test('ctl: with too few descriptors, one sentence names the limit to raise', {

@@ -19,6 +19,7 @@ import { hasNoSlotLimit } from '../../../../protocol/kid-settings.js'
 import { monotonicOffsetMs } from '../../../../system/event-loop.js'
 import { hasFacility } from '../../../../system/facilities.js'
 import { openSharedMemory } from '../../../../system/files/shared-memory.js'
+import { readSmallProcFile } from '../../../../system/processes/proc.js'
 import {
   type ConnectionRecord,
   connectionRecordBytes,
@@ -32,6 +33,7 @@ import {
   readEntry,
   type ScoreboardEntry,
   scoreboardFileSize,
+  smallScoreboardFileSize,
   stackOffset,
 } from '../entry.js'
 import { type OutcomeRecord, outcomesOffset, outcomesSizeBytes, readOutcomes } from '../outcomes.js'
@@ -63,6 +65,7 @@ export class Scoreboard implements ParentFeature {
   /** The totals of kids that have exited. */
   readonly #exitedTotals = new RequestTotals()
   #exitedConnections: ConnectionCounts | undefined
+  readonly #partSize = choosePartSize()
 
   constructor(server: ServerView) {
     this.onTick = createSlowRequestLog(server, (kid) => this.readEntry(kid))
@@ -76,12 +79,14 @@ export class Scoreboard implements ParentFeature {
     if (!usesBuiltinKid(options.serves)) return undefined
     // Otherwise the parent waits for free slots, or times each request.
     const hasJournal = hasNoSlotLimit(options) && options.connectionTimeout === undefined
-    const file = workerOf === undefined ? createEntryFile() : this.#addEntryToFile(workerOf)
+    const file =
+      workerOf === undefined ? createEntryFile(this.#partSize) : this.#addEntryToFile(workerOf)
     if (file === undefined) return undefined
     this.#entryFileByKid.set(number, file)
     if (hasJournal && process.pipes !== undefined) process.pipes.journal = openJournal(file)
     const settings = {
       ...(hasJournal && { hasJournal }),
+      ...(this.#partSize !== scoreboardFileSize && { scoreboardSize: this.#partSize }),
       ...(isPrimary && { sharedWithWorkers: ['scoreboardFd'] }),
     }
     if (workerOf !== undefined)
@@ -95,13 +100,13 @@ export class Scoreboard implements ParentFeature {
     const { fd } = this.#entryFileByKid.get(primary) ?? {}
     if (fd === undefined) return undefined
     const takenFiles = [...this.#entryFileByKid.values()].filter((file) => file.fd === fd)
-    let offset = scoreboardFileSize
-    while (takenFiles.some((file) => file.offset === offset)) offset += scoreboardFileSize
+    let offset = this.#partSize
+    while (takenFiles.some((file) => file.offset === offset)) offset += this.#partSize
     // This extends the file, and clears the entry of an earlier worker. Only a memfd may keep a
     // hole for the stack: on a full disk, a write to it would kill the worker with SIGBUS.
-    const zeros = Buffer.alloc(hasFacility('memfd') ? stackOffset : scoreboardFileSize)
+    const zeros = Buffer.alloc(hasFacility('memfd') ? stackOffset : this.#partSize)
     writeSync(fd, zeros, 0, zeros.length, offset)
-    writeSync(fd, zeros, 0, 1, offset + scoreboardFileSize - 1)
+    writeSync(fd, zeros, 0, 1, offset + this.#partSize - 1)
     return { fd, offset }
   }
 
@@ -180,7 +185,7 @@ export class Scoreboard implements ParentFeature {
   /** Reads at most `size` bytes of the part in which a kid writes its stack. Never throws. */
   readStackBytes(kid: KidNumber, size: number): Buffer {
     const file = this.#entryFileByKid.get(kid)
-    const bytes = Buffer.alloc(Math.min(size, scoreboardFileSize - stackOffset))
+    const bytes = Buffer.alloc(Math.min(size, this.#partSize - stackOffset))
     return file !== undefined && readExactly(file, bytes, stackOffset) ? bytes : Buffer.alloc(0)
   }
 
@@ -218,8 +223,14 @@ export class Scoreboard implements ParentFeature {
   }
 }
 
-function createEntryFile(): EntryFile | undefined {
-  const fd = openSharedMemory(scoreboardFileSize)
+/** Gives up stacks, rather than the scoreboard, unless `ulimit -f` has room for 256 workers. */
+function choosePartSize(): number {
+  const limit = Number(/^Max file size\s+(\d+)/m.exec(readSmallProcFile('/proc/self/limits'))?.[1])
+  return limit < 256 * scoreboardFileSize ? smallScoreboardFileSize : scoreboardFileSize
+}
+
+function createEntryFile(size: number): EntryFile | undefined {
+  const fd = openSharedMemory(size)
   return fd === undefined ? undefined : { fd, offset: 0 }
 }
 
