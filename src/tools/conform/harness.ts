@@ -101,11 +101,6 @@ export class Harness {
     return client
   }
 
-  /** Returns the next sequence number for an order. */
-  nextSequenceNumber(): number {
-    return this.#nextSeq++
-  }
-
   /**
    * Sends an order and waits for the reply. The reply must match the number of connections that
    * have left the backlog, and be at least `minAccepted` if any were waiting. `sendLine` writes the
@@ -113,13 +108,7 @@ export class Harness {
    * when a slot is free.
    */
   async sendOrder(
-    {
-      count = 1,
-      number = 0,
-      seq = this.nextSequenceNumber(),
-      minAccepted = 1,
-      standing = false,
-    } = {},
+    { count = 1, number = 0, seq = this.#nextSeq++, minAccepted = 1, standing = false } = {},
     sendLine: (line: string) => void | Promise<void> = (line) => this.kid.send(line),
   ): Promise<AnsweredOrder> {
     const { listener, queue } = this.#listenerQueueAt(number)

@@ -5,6 +5,7 @@
 
 import pTimeout from 'p-timeout'
 import { firstLineOfError } from '../../common/errors.js'
+import { getKidState } from '../../core/kids/kid-states.js'
 import { stringifyDuration } from '../../options/durations.js'
 import type { Options } from '../../options/registry.js'
 import { type KidExit, KidProcess } from '../../parent/kids/kid-process.js'
@@ -83,33 +84,33 @@ export class KidUnderTest {
 
   /** The number of connections that the kid can serve at once; 0 until it is up. */
   get slots(): number {
-    return this.#checker.slots
+    return this.#checker.kid.slots
   }
 
   /** The number of open connections, according to the kid's status lines. */
   get openConnectionCount(): number {
-    return this.#checker.openConnectionCount
+    return this.#checker.kid.held + this.#checker.kid.parked
   }
 
   /** The number of parked connections, which are included in `openConnectionCount`. */
   get parkedCount(): number {
-    return this.#checker.parkedCount
+    return this.#checker.kid.parked
   }
 
   /** Whether all slots are taken, so that the kid can take only standing orders. */
   get isBusy(): boolean {
-    return this.#checker.isBusy
+    return getKidState(this.#checker.kid) === 'busy'
   }
   get supportsStandingOrders(): boolean {
-    return this.#checker.supportsStandingOrders
+    return this.#checker.kid.supportsStandingOrders
   }
 
   get supportsPing(): boolean {
-    return this.#checker.supportsPing
+    return this.#checker.kid.supportsPing
   }
 
   get hasAnnouncedLeaving(): boolean {
-    return this.#checker.hasAnnouncedLeaving
+    return this.#checker.kid.announcedLeaving
   }
 
   /** The last lines of the kid's stdout and stderr. Complete only after `dispose`. */
@@ -152,7 +153,7 @@ export class KidUnderTest {
   async ping(timeoutMs: number): Promise<void> {
     this.#checker.recordPing()
     await this.send(formatCommand({ type: 'ping' }))
-    await this.waitFor(() => !this.#checker.hasPendingPing || undefined, timeoutMs, '"pong"')
+    await this.waitFor(() => !this.#checker.kid.ping || undefined, timeoutMs, '"pong"')
   }
 
   /** Closes the command pipe. */

@@ -6,7 +6,6 @@
 import type { ListenerNumber } from '../../core/id-types.js'
 import { pingKid } from '../../core/kids/blocked-kids.js'
 import type { Kid } from '../../core/kids/kid-record.js'
-import { getKidState } from '../../core/kids/kid-states.js'
 import { addKid } from '../../core/kids/stages.js'
 import { drainKid } from '../../core/kids/termination.js'
 import { sendAcceptOrder } from '../../core/orders/orders.js'
@@ -22,73 +21,38 @@ const fixedNowMs = 0
 export class ProtocolChecker {
   /** The state of a parent that has only this kid. */
   readonly state: State
-  readonly #kid: Kid
+  /** What that parent knows about the kid, from its status lines. */
+  readonly kid: Kid
 
   constructor(settings: CoreSettings) {
     this.state = newState(settings)
-    this.#kid = addKid(this.#createStep())
-  }
-
-  /** The number of connections that the kid can serve at once; 0 until it is up. */
-  get slots(): number {
-    return this.#kid.slots
-  }
-
-  /** The number of open connections, according to the kid's status lines. */
-  get openConnectionCount(): number {
-    return this.#kid.held + this.#kid.parked
-  }
-
-  /** The number of parked connections, which are included in `openConnectionCount`. */
-  get parkedCount(): number {
-    return this.#kid.parked
-  }
-
-  /** Whether the kid has sent `leaving`. */
-  get hasAnnouncedLeaving(): boolean {
-    return this.#kid.announcedLeaving
-  }
-
-  /** Whether all slots are taken. */
-  get isBusy(): boolean {
-    return getKidState(this.#kid) === 'busy'
-  }
-  get supportsStandingOrders(): boolean {
-    return this.#kid.supportsStandingOrders
+    this.kid = addKid(this.#createStep())
   }
 
   /** Records a normal or standing order. The test case chooses its sequence number. */
   recordOrder(seq: number, listener: ListenerNumber, count: number, standing = false): void {
     this.state.numbers.nextSeq = seq
-    sendAcceptOrder(this.#createStep(), this.#kid, listener, count, standing ? 'standing' : 'plain')
+    sendAcceptOrder(this.#createStep(), this.kid, listener, count, standing ? 'standing' : 'plain')
   }
 
   /** Records that the kid was asked for a report on its detached connections. */
   recordReportRequest(): void {
-    this.#kid.reportInProgress ??= { listedCount: 0 }
-  }
-
-  /** Whether the kid has announced that it answers pings. */
-  get supportsPing(): boolean {
-    return this.#kid.supportsPing
-  }
-  get hasPendingPing(): boolean {
-    return this.#kid.ping !== undefined
+    this.kid.reportInProgress ??= { listedCount: 0 }
   }
 
   recordPing(): void {
-    pingKid(this.#createStep(), this.#kid)
+    pingKid(this.#createStep(), this.kid)
   }
 
   /** Records that the kid was sent `leave`. */
   recordLeave(): void {
-    drainKid(this.#createStep(), this.#kid)
+    drainKid(this.#createStep(), this.kid)
   }
 
   /** Applies a status line. Returns a description of the protocol violation, if there is one. */
   checkStatus(status: Status): string | undefined {
-    const violation = onStatus(this.#createStep(), this.#kid, status)
-    if (status.type === 'pong') this.#kid.ping = undefined
+    const violation = onStatus(this.#createStep(), this.kid, status)
+    if (status.type === 'pong') this.kid.ping = undefined
     return violation
   }
 

@@ -58,7 +58,6 @@ export const standingOrderCases: readonly ConformanceCase[] = [
       const orderForTwo = await sendStandingOrder(harness, { waiting: 2, count: 2 })
       if (orderForTwo !== undefined)
         await harness.completeRequests(harness.withNextClient(orderForTwo))
-      return undefined
     },
   },
   {
