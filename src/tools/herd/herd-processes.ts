@@ -9,7 +9,7 @@ import { distFilePath } from '../../common/package.js'
 import { close, openPipe, setNonBlocking } from '../../system/descriptors.js'
 import { readProcessStat } from '../../system/processes/stat.js'
 import { LabProcess } from './lab/lab-process.js'
-import { createCounters, type SharedCounters } from './lab/shared-counters.js'
+import { createCounters } from './lab/shared-counters.js'
 import { type StrategyName, strategyByName } from './strategies.js'
 import { listenOnLoopback, queueDepth, reservePort } from './system/loopback.js'
 
@@ -20,20 +20,6 @@ const pollIntervalMs = 5
 /** The usual value of net.core.somaxconn. Overflows are reported. */
 const backlog = 4096
 
-/** The kids of a strategy, ready for connections. */
-export interface Herd {
-  readonly port: number
-  readonly sharedCounters: SharedCounters
-  readonly kidPids: readonly number[]
-  /** undefined if the kids have no parent. */
-  readonly parentPid: number | undefined
-  /** The number of connections in the backlog; undefined if the server opens its own listener. */
-  backlogLength(): number | undefined
-  /** @throws KidError if a process has exited */
-  assertProcessesAlive(): void
-  stop(): Promise<void>
-}
-
 /**
  * Starts a strategy and resolves when all its kids are ready.
  * @throws KidError or SystemError, after stopping all its processes
@@ -43,27 +29,29 @@ export async function startHerd(
   kids: number,
   signal: AbortSignal,
 ): Promise<Herd> {
-  const builder = new HerdBuilder(strategy, kids)
+  const herd = new Herd(strategy, kids)
   try {
-    builder.start()
-    await builder.waitUntilReady(signal)
-    return builder.toHerd()
+    herd.start()
+    await herd.waitUntilReady(signal)
+    return herd
   } catch (error) {
-    await builder.stop()
+    await herd.stop()
     throw error
   }
 }
 
-class HerdBuilder {
+/** The processes of a strategy. `startHerd` returns one that is ready for connections. */
+export class Herd {
+  port = 0
   readonly #strategy: StrategyName
   readonly #kidCount: number
-  readonly #sharedCounters = createCounters()
+  readonly #memory = createCounters()
+  readonly sharedCounters = this.#memory.sharedCounters
   readonly #processes: LabProcess[] = []
   readonly #listenerFds: number[] = []
   /** File descriptors that are passed to the children and closed here once they are spawned. */
   readonly #childFds: number[] = []
   #parent: LabProcess | undefined
-  #port = 0
   #stopPromise: Promise<void> | undefined
 
   constructor(strategy: StrategyName, kids: number) {
@@ -83,7 +71,7 @@ class HerdBuilder {
         this.#startKids(() => [this.#getSharedListener({ blocking: false })])
         break
       case 'reuseport':
-        this.#startKids(() => [this.#listenWithReusePort()])
+        this.#startKids(() => [this.#listen({ blocking: true, reusePort: true })])
         break
       case 'command':
       case 'queue':
@@ -108,28 +96,22 @@ class HerdBuilder {
   }
 
   #launch(file: string, args: readonly string[], fds: readonly number[]): LabProcess {
-    const labProcess = new LabProcess(file, args, fds, { HERD_MEMORY: this.#sharedCounters.path })
+    const labProcess = new LabProcess(file, args, fds, { HERD_MEMORY: this.#memory.path })
     this.#processes.push(labProcess)
     return labProcess
   }
 
   /** Returns the listener that all kids share, and opens it on first use. */
   #getSharedListener({ blocking }: { blocking: boolean }): number {
-    const [first] = this.#listenerFds
-    if (first !== undefined) return first
-    const { fd, port } = listenOnLoopback(0, backlog, { reusePort: false })
-    this.#listenerFds.push(fd)
-    this.#port = port
-    setNonBlocking(fd, !blocking)
-    return fd
+    return this.#listenerFds[0] ?? this.#listen({ blocking, reusePort: false })
   }
 
-  /** Opens another SO_REUSEPORT listener on the same port. */
-  #listenWithReusePort(): number {
-    const { fd, port } = listenOnLoopback(this.#port, backlog, { reusePort: true })
+  /** Opens a listener. With SO_REUSEPORT, each further one gets the port of the first. */
+  #listen({ blocking, reusePort }: { blocking: boolean; reusePort: boolean }): number {
+    const { fd, port } = listenOnLoopback(this.port, backlog, { reusePort })
     this.#listenerFds.push(fd)
-    this.#port = port
-    setNonBlocking(fd, false)
+    this.port = port
+    setNonBlocking(fd, !blocking)
     return fd
   }
 
@@ -137,7 +119,7 @@ class HerdBuilder {
     for (let kid = 0; kid < this.#kidCount; kid++) {
       this.#launch(
         'herd/lab-kid.js',
-        [this.#strategy, this.#sharedCounters.path, `${kid}`],
+        [this.#strategy, this.#memory.path, `${kid}`],
         descriptors(kid),
       )
     }
@@ -170,7 +152,7 @@ class HerdBuilder {
   #startClusterWithPort(): void {
     const { fd, port } = reservePort()
     this.#childFds.push(fd)
-    this.#port = port
+    this.port = port
     this.#parent = this.#launch(
       'herd/lab-cluster.js',
       [this.#strategy, `${this.#kidCount}`, `${port}`],
@@ -180,12 +162,12 @@ class HerdBuilder {
 
   async waitUntilReady(signal: AbortSignal): Promise<void> {
     const deadline = performance.now() + herdTimeoutMs
-    const { sharedCounters } = this.#sharedCounters
-    while (sharedCounters.countReady(this.#kidCount) < this.#kidCount) {
+    const countReady = () => this.sharedCounters.total(this.#kidCount, 'ready')
+    while (countReady() < this.#kidCount) {
       signal.throwIfAborted()
-      this.#checkProcesses()
+      this.assertProcessesAlive()
       if (performance.now() > deadline) {
-        const message = `only ${sharedCounters.countReady(this.#kidCount)} of ${this.#kidCount} kids of ${this.#strategy} were ready after ${herdTimeoutMs / 1000} s`
+        const message = `only ${countReady()} of ${this.#kidCount} kids of ${this.#strategy} were ready after ${herdTimeoutMs / 1000} s`
         throw new KidError(message)
       }
       await pause(pollIntervalMs)
@@ -193,31 +175,25 @@ class HerdBuilder {
   }
 
   /** The pids of all kids that have started. */
-  #startedKidPids(): number[] {
-    const { sharedCounters } = this.#sharedCounters
-    const allPids = Array.from({ length: this.#kidCount }, (_, kid) =>
-      sharedCounters.get(kid, 'pid'),
-    )
-    return allPids.filter((pid) => pid !== 0)
+  get kidPids(): number[] {
+    const pidOf = (_: unknown, kid: number) => this.sharedCounters.get(kid, 'pid')
+    return Array.from({ length: this.#kidCount }, pidOf).filter((pid) => pid !== 0)
   }
 
-  #checkProcesses(): void {
+  /** @throws KidError if a process has exited */
+  assertProcessesAlive(): void {
     for (const child of this.#processes) child.assertRunning()
   }
 
-  toHerd(): Herd {
-    return {
-      port: this.#port,
-      sharedCounters: this.#sharedCounters.sharedCounters,
-      kidPids: this.#startedKidPids(),
-      parentPid: this.#parent?.pid,
-      backlogLength: () =>
-        this.#listenerFds.length === 0
-          ? undefined
-          : this.#listenerFds.reduce((sum, fd) => sum + Math.max(0, queueDepth(fd)), 0),
-      assertProcessesAlive: () => this.#checkProcesses(),
-      stop: () => this.stop(),
-    }
+  /** undefined if the kids have no parent. */
+  get parentPid(): number | undefined {
+    return this.#parent?.pid
+  }
+
+  /** The number of connections in the backlog; undefined if the server opens its own listener. */
+  backlogLength(): number | undefined {
+    if (this.#listenerFds.length === 0) return undefined
+    return this.#listenerFds.reduce((sum, fd) => sum + Math.max(0, queueDepth(fd)), 0)
   }
 
   /** Stops every process and resolves when the last has exited. Idempotent. */
@@ -239,10 +215,9 @@ class HerdBuilder {
     // If a server had to be killed, its kids exit on their parent-death signal or when their IPC
     // channel closes.
     const deadline = performance.now() + herdTimeoutMs
-    while (this.#startedKidPids().some(isRunning) && performance.now() < deadline)
-      await pause(pollIntervalMs)
+    while (this.kidPids.some(isRunning) && performance.now() < deadline) await pause(pollIntervalMs)
     for (const fd of [...this.#childFds.splice(0), ...this.#listenerFds.splice(0)]) close(fd)
-    this.#sharedCounters.close()
+    this.#memory.close()
   }
 }
 

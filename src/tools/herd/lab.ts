@@ -114,31 +114,17 @@ class LabRun {
   }
 
   async #measureOrThrow({ strategy, kids, rounds, shapes }: MeasurementUnit): Promise<void> {
-    const { seconds, clients, rate, seed } = this.#options
+    const { seed } = this.#options
     const herd = await startHerd(strategy, kids, this.#signal)
     try {
       if (strategyByName(strategy).kind === 'server')
         await warmUpServer(herd, this.#client, this.#options, this.#signal)
       const steps = rounds.flatMap((round) => shapes.map((shape) => ({ round, shape })))
       for (const { round, shape } of steps) {
-        this.#measurementNumber++
-        const measurement = {
-          strategy,
-          shape,
-          kids,
-          round,
-          order: this.#measurementNumber,
-          seconds,
-          clients,
-          rate,
-        }
+        const order = ++this.#measurementNumber
         // All strategies in a round get the same seed, and so the same arrival times.
-        const line = await measureStrategy(
-          herd,
-          this.#client,
-          { ...measurement, seed: seed + round },
-          this.#signal,
-        )
+        const params = { ...this.#options, strategy, shape, kids, round, order, seed: seed + round }
+        const line = await measureStrategy(herd, this.#client, params, this.#signal)
         this.#callbacks.onResultLine(line)
       }
       if (this.#needsTimeline(strategy, kids)) {

@@ -14,7 +14,6 @@ import { readListenDrops } from '../../system/sockets/network-namespace.js'
 import type { Herd } from './herd-processes.js'
 import type { ClientProcess } from './lab/client-process.js'
 import { type LabLoad, loadForShape } from './lab/lab-load.js'
-import type { SharedCounters } from './lab/shared-counters.js'
 import type { ShapeName } from './load-shapes.js'
 import { downsample, type QueueSample } from './queue-samples.js'
 import type { MeasurementLine, PerConnection } from './results.js'
@@ -166,8 +165,8 @@ function takeSnapshot(herd: Herd, threads: 'main' | 'all'): CounterSnapshot {
     kidsCost: readTotalCost(kidPids, threads),
     parentCost: parentPid === undefined ? zeroSchedulingCost : readTotalCost([parentPid], threads),
     acceptedPerKid: Array.from({ length: kids }, (_, kid) => sharedCounters.get(kid, 'accepted')),
-    emptyAcceptCount: sumCounterOverKids(sharedCounters, kids, 'empty'),
-    waitCount: sumCounterOverKids(sharedCounters, kids, 'waits'),
+    emptyAcceptCount: sharedCounters.total(kids, 'empty'),
+    waitCount: sharedCounters.total(kids, 'waits'),
     ...readListenDrops(),
     allowedCpus: readAllowedCpuUsage(),
     ownCpuSeconds: process.cpuUsage().user / 1e6 + process.cpuUsage().system / 1e6,
@@ -191,16 +190,6 @@ function otherProcessesCpuShare(
     clientSeconds -
     delta(({ ownCpuSeconds }) => ownCpuSeconds)
   return Math.min(1, otherSeconds / (delta(({ takenAt }) => takenAt) * after.allowedCpus.count))
-}
-
-function sumCounterOverKids(
-  counts: SharedCounters,
-  kids: number,
-  counter: 'empty' | 'waits',
-): number {
-  let total = 0
-  for (let kid = 0; kid < kids; kid++) total += counts.get(kid, counter)
-  return total
 }
 
 function computePerConnectionCosts(

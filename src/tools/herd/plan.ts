@@ -59,10 +59,8 @@ export function planUnits(options: PlanOptions): MeasurementUnit[] {
 
 function prioritizeStrategies(strategies: readonly StrategyName[], essentialFirst: boolean) {
   if (!essentialFirst) return strategies
-  const [first, others] = [true, false].map((isEssential) =>
-    strategies.filter((name) => strategiesToRunFirst.includes(name) === isEssential),
-  )
-  return [...(first ?? []), ...(others ?? [])]
+  const isEssential = (name: StrategyName) => strategiesToRunFirst.includes(name)
+  return [...strategies.filter(isEssential), ...strategies.filter((name) => !isEssential(name))]
 }
 
 function loadShapesByKidCount({ kids, shapes, quick }: PlanOptions): [number, ShapeName[]][] {

@@ -4,7 +4,6 @@
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { fileURLToPath, pathToFileURL } from 'node:url'
 import pTimeout from 'p-timeout'
 import { InternalError } from '../../../common/errors.js'
 import { distFilePath } from '../../../common/package.js'
@@ -17,29 +16,24 @@ export class LoadClientError extends InternalError {}
 const neverAborted = new AbortController().signal
 
 /**
- * A child process that replies to each IPC message. It is reused for a whole run, because a freshly
- * started client is slow.
+ * The lab's load client. It opens a new connection for each request, at little CPU cost. It is
+ * reused for a whole run, because a freshly started client is slow.
  */
-export class RpcProcess {
+export class ClientProcess {
   readonly #process: ChildProcess
 
-  /** `execArgv` holds the Node.js flags that the program needs. */
-  constructor(program: URL, execArgv: readonly string[] = []) {
+  constructor() {
     // Do not inherit the environment or flags, so that the caller's settings cannot affect the
     // measurement. Detach the client so that Ctrl-C reaches only the caller.
     const env = { PATH: process.env.PATH }
-    this.#process = fork(fileURLToPath(program), { execArgv: [...execArgv], env, detached: true })
+    this.#process = fork(distFilePath('herd/lab-client.js'), { execArgv: [], env, detached: true })
   }
 
   /**
-   * Sends a message and waits for the reply, one at a time.
+   * Generates one load at a time.
    * @throws LoadClientError on exit or timeout, or the signal's abort reason
    */
-  async request(
-    payload: object,
-    timeoutMs: number,
-    signal: AbortSignal = neverAborted,
-  ): Promise<unknown> {
+  async generateLoad(load: LabLoad, signal = neverAborted): Promise<LabLoadResult> {
     signal.throwIfAborted()
     const finishedController = new AbortController()
     const combinedSignal = AbortSignal.any([signal, finishedController.signal])
@@ -48,10 +42,10 @@ export class RpcProcess {
       const end = once(this.#process, 'exit', { signal: combinedSignal }).then(() => {
         throw new LoadClientError('the load client exited')
       })
-      this.#process.send(payload)
+      this.#process.send(load)
       const message = new LoadClientError('the load client did not answer in time')
       const [result] = await pTimeout(Promise.race([answer, end]), {
-        milliseconds: timeoutMs,
+        milliseconds: load.durationMs + 2 * connectionTimeoutMs,
         message,
       })
       return result
@@ -67,21 +61,5 @@ export class RpcProcess {
   async stop(): Promise<void> {
     if (this.#process.exitCode !== null || this.#process.signalCode !== null) return
     if (signalProcess(this.#process, 'SIGKILL')) await once(this.#process, 'exit')
-  }
-}
-
-/** The lab's load client. It opens a new connection for each request, at little CPU cost. */
-export class ClientProcess extends RpcProcess {
-  constructor() {
-    super(pathToFileURL(distFilePath('herd/lab-client.js')))
-  }
-
-  /**
-   * Generates one load at a time.
-   * @throws LoadClientError, or the signal's abort reason
-   */
-  generateLoad(load: LabLoad, signal?: AbortSignal): Promise<LabLoadResult> {
-    const timeoutMs = load.durationMs + 2 * connectionTimeoutMs
-    return this.request(load, timeoutMs, signal) as Promise<LabLoadResult>
   }
 }

@@ -17,7 +17,7 @@ import {
   type LabLoadResult,
   MAX_OPEN_CONNECTIONS,
 } from './lab-load.js'
-import { addToEpoll, openEpoll, setTimerSlack, waitOnEpoll } from './syscalls.js'
+import { epollAdd, epollWait, openEpoll, setTimerSlack } from './syscalls.js'
 
 const EAGAIN = negatedErrno('EAGAIN')
 const ETIMEDOUT = negatedErrno('ETIMEDOUT')
@@ -82,7 +82,7 @@ export function generateLoad(load: LabLoad): LabLoadResult {
     const writeResult = writeText(connection.fd, request)
     if (writeResult === request.length) {
       unsentConnections.delete(connection)
-      if (addToEpoll(epoll, connection.fd, false) < 0) end(connection, false)
+      if (epollAdd(epoll, connection.fd, false) < 0) end(connection, false)
     } else if (writeResult === EAGAIN) {
       // Not established yet. On loopback this means that the backlog is full, and the kernel will
       // retry the handshake.
@@ -130,7 +130,7 @@ export function generateLoad(load: LabLoad): LabLoadResult {
       openConnection(now)
       continue
     }
-    const fd = waitOnEpoll(epoll, 0)
+    const fd = epollWait(epoll, 0)
     if (fd >= 0) {
       const connection = openConnections.get(fd)
       if (connection !== undefined) onReadable(connection)

@@ -10,12 +10,12 @@ import { kidFds, statusCodes } from './lab-protocol.js'
 import { counterOffsets, openCounters } from './shared-counters.js'
 import {
   acceptBlocking,
-  addToEpoll,
-  lockExclusive,
+  epollAdd,
+  epollWait,
+  lockWaiting,
   openEpoll,
   sleep,
   unlock,
-  waitOnEpoll,
 } from './syscalls.js'
 
 const [strategy = '', memoryPath = '', number = ''] = process.argv.slice(2)
@@ -53,9 +53,9 @@ function createAcceptor(name: string): () => number {
     case 'epoll':
     case 'epollexclusive': {
       const epoll = openEpoll()
-      checkResult(addToEpoll(epoll, listener, name === 'epollexclusive'), 'epoll_ctl')
+      checkResult(epollAdd(epoll, listener, name === 'epollexclusive'), 'epoll_ctl')
       return () => {
-        checkResult(waitOnEpoll(epoll, -1), 'epoll_wait')
+        checkResult(epollWait(epoll, -1), 'epoll_wait')
         countWakeup()
         return acceptBlocking(listener)
       }
@@ -65,7 +65,7 @@ function createAcceptor(name: string): () => number {
       // its own.
       const lock = openSync(memoryPath, 'r+')
       return () => {
-        checkResult(lockExclusive(lock), 'flock')
+        checkResult(lockWaiting(lock), 'flock')
         const fd = acceptBlocking(listener)
         countWakeup()
         checkResult(unlock(lock), 'flock')

@@ -29,17 +29,11 @@ const sizeBytes = (MAX_LAB_KIDS + 1) * cellsPerSlot * Int32Array.BYTES_PER_ELEME
 
 /** One process's view of the shared counters. */
 export class SharedCounters {
-  readonly #cells: Int32Array
+  /** The raw array, for hot loops that increment in place. */
+  readonly cells: Int32Array
 
   constructor(fd: number) {
-    this.#cells = new Int32Array(mapShared(fd, sizeBytes))
-  }
-
-  /**
-   * The raw array, for hot loops that increment in place: `cells[start + counterOffsets.waits]++`.
-   */
-  get cells(): Int32Array {
-    return this.#cells
+    this.cells = new Int32Array(mapShared(fd, sizeBytes))
   }
 
   /** The index at which a kid's slot starts. Kids are numbered from 0. */
@@ -48,14 +42,14 @@ export class SharedCounters {
   }
 
   get(kid: number, counter: keyof typeof counterOffsets): number {
-    return this.#cells[this.slotOffset(kid) + counterOffsets[counter]] as number
+    return this.cells[this.slotOffset(kid) + counterOffsets[counter]] as number
   }
 
-  /** How many of the first `kids` kids are ready. */
-  countReady(kids: number): number {
-    let count = 0
-    for (let kid = 0; kid < kids; kid++) count += this.get(kid, 'ready')
-    return count
+  /** The sum of a counter over the first `kids` kids. */
+  total(kids: number, counter: keyof typeof counterOffsets): number {
+    let total = 0
+    for (let kid = 0; kid < kids; kid++) total += this.get(kid, counter)
+    return total
   }
 
   /**
@@ -63,14 +57,14 @@ export class SharedCounters {
    * if none is left.
    */
   claimKidNumber(): number {
-    return Math.min(Atomics.add(this.#cells, counterOffsets.claimed, 1), MAX_LAB_KIDS - 1)
+    return Math.min(Atomics.add(this.cells, counterOffsets.claimed, 1), MAX_LAB_KIDS - 1)
   }
 
   /** Records this process's pid in the kid's slot and marks it as ready. */
   markReady(kid: number): void {
     const start = this.slotOffset(kid)
-    this.#cells[start + counterOffsets.pid] = process.pid
-    Atomics.store(this.#cells, start + counterOffsets.ready, 1)
+    this.cells[start + counterOffsets.pid] = process.pid
+    Atomics.store(this.cells, start + counterOffsets.ready, 1)
   }
 }
 

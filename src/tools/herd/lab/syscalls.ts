@@ -12,12 +12,20 @@ type SyscallResult = number
 
 /** Each function makes one system call, without retries or argument checks. */
 interface HerdAddon {
-  acceptBlocking(fd: number): SyscallResult
+  /** Waits if the listener is blocking. Returns a blocking, close-on-exec file descriptor. */
+  acceptBlocking(listenerFd: number): SyscallResult
   epollCreate(): SyscallResult
+  /**
+   * Adds a file descriptor for level-triggered reads. `exclusive` sets EPOLLEXCLUSIVE, so that the
+   * kernel does not wake all waiters.
+   */
   epollAdd(epollFd: number, fd: number, exclusive: boolean): SyscallResult
+  /** Returns a ready file descriptor. A negative timeout means no limit. */
   epollWait(epollFd: number, milliseconds: number): SyscallResult
+  /** Blocks until it has an exclusive flock on the file. */
   lockWaiting(fd: number): SyscallResult
   unlock(fd: number): SyscallResult
+  /** Puts the whole process to sleep. */
   sleep(microseconds: number): SyscallResult
   timerSlack(nanoseconds: number): SyscallResult
   memoryFile(): SyscallResult
@@ -26,13 +34,8 @@ interface HerdAddon {
 
 const addon = loadAddon<HerdAddon>('herd')
 
-/**
- * Accepts a connection, and waits for one if the listener is blocking. Returns a blocking,
- * close-on-exec file descriptor, or a negated errno. Never throws.
- */
-export function acceptBlocking(listenerFd: number): number {
-  return addon.acceptBlocking(listenerFd)
-}
+/** The calls that never throw. Their callers handle each errno. */
+export const { acceptBlocking, epollAdd, epollWait, lockWaiting, unlock, sleep } = addon
 
 /**
  * Creates a close-on-exec epoll instance.
@@ -40,40 +43,6 @@ export function acceptBlocking(listenerFd: number): number {
  */
 export function openEpoll(): number {
   return throwIfErrno(addon.epollCreate(), 'epoll_create1')
-}
-
-/**
- * Adds a file descriptor to an epoll instance for level-triggered reads. `exclusive` sets
- * EPOLLEXCLUSIVE, so that the kernel does not wake all waiters. Returns 0 or a negated errno. Never
- * throws.
- */
-export function addToEpoll(epollFd: number, fd: number, exclusive: boolean): number {
-  return addon.epollAdd(epollFd, fd, exclusive)
-}
-
-/**
- * Calls epoll_wait; a negative timeout means no limit. Returns a ready file descriptor or a negated
- * errno. Never throws.
- */
-export function waitOnEpoll(epollFd: number, milliseconds: number): number {
-  return addon.epollWait(epollFd, milliseconds)
-}
-
-/**
- * Blocks until it has an exclusive flock on the file. Returns 0 or a negated errno. Never throws.
- */
-export function lockExclusive(fd: number): number {
-  return addon.lockWaiting(fd)
-}
-
-/** Releases the lock taken by `lockExclusive`. Returns 0 or a negated errno. Never throws. */
-export function unlock(fd: number): number {
-  return addon.unlock(fd)
-}
-
-/** Puts the whole process to sleep. Returns 0 or a negated errno. Never throws. */
-export function sleep(microseconds: number): number {
-  return addon.sleep(microseconds)
 }
 
 /**
@@ -107,7 +76,7 @@ export function mapShared(fd: number, size: number): ArrayBuffer {
 export function checkEpollExclusive(listenerFd: number): string | undefined {
   const epollFd = openEpoll()
   try {
-    const result = addToEpoll(epollFd, listenerFd, true)
+    const result = epollAdd(epollFd, listenerFd, true)
     if (result >= 0) return undefined
     return `the system rejects EPOLLEXCLUSIVE with ${errnoName(result)} (it requires Linux 4.5)`
   } finally {

@@ -7,7 +7,7 @@ import { checkReportDirectory } from '../show/own-files.js'
 import { writePage } from '../show/write-report.js'
 import { type HerdTestFlags, strictExitCodes } from './flags.js'
 import { findListener } from './listener.js'
-import { observeServer } from './observe.js'
+import { ServerObserver } from './observe.js'
 import { buildTestPlots } from './plots.js'
 import { requireServerProcesses } from './processes.js'
 import { formatResult, renderResult } from './report.js'
@@ -33,7 +33,7 @@ export async function runHerdTest(flags: HerdTestFlags): Promise<number> {
   const listener = await findListener(target)
   const processes = requireServerProcesses(listener.inodes, target.label)
   if (process.stderr.isTTY) process.stderr.write(`Testing ${target.label} for up to 15 s\n\n`)
-  const observations = await observeServer(target, listener, processes)
+  const observations = await new ServerObserver(target, listener, processes).run()
   const result = buildResult(target.label, observations)
   process.stdout.write(`${json ? JSON.stringify(result) : formatResult(result)}\n`)
   if (out !== undefined) {

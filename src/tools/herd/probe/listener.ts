@@ -5,7 +5,7 @@ import { type Stats, statSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { basename, isAbsolute } from 'node:path'
 import pTimeout from 'p-timeout'
-import { tryStat } from '../../../common/directory.js'
+import { isSameFile } from '../../../common/directory.js'
 import { UsageError } from '../../../common/errors.js'
 import { pathInRootOf, workingDirectoryLink } from '../../../system/processes/process-info.js'
 import { readUnixSockets, type UnixSocket } from '../../../system/sockets/network-namespace.js'
@@ -81,15 +81,15 @@ async function resolveHost(name: string): Promise<string[]> {
 }
 
 function findUnixListener(path: string): Listener | undefined {
-  const file = statSocketFile(path)
-  if (file === undefined) return undefined
+  if (statSocketFile(path) === undefined) return undefined
   const listeners = readUnixSockets().filter(({ isListening }) => isListening)
   const namesakes = listeners.filter((socket) => basename(socket.path) === basename(path))
+  // The socket of an unrelated server may be deleted or out of our reach.
   const matches = listeners.filter(
     (socket) =>
-      (isAbsolute(socket.path) && isSameFile(socket.path, file)) ||
+      (isAbsolute(socket.path) && isSameFile(socket.path, path)) ||
       (namesakes.includes(socket) &&
-        resolveInHolders(socket).some((each) => isSameFile(each, file))),
+        resolveInHolders(socket).some((each) => isSameFile(each, path))),
   )
   if (matches.length === 0) {
     if (namesakes.every((socket) => isAbsolute(socket.path))) return undefined
@@ -118,10 +118,4 @@ function statSocketFile(path: string): Stats | undefined {
   } catch (error) {
     throw new UsageError(`cannot access ${path}: ${(error as NodeJS.ErrnoException).code}`)
   }
-}
-
-function isSameFile(path: string, file: Stats): boolean {
-  // The socket of an unrelated server may be deleted or out of our reach.
-  const stats = tryStat(path)
-  return stats?.dev === file.dev && stats.ino === file.ino
 }

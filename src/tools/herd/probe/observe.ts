@@ -79,19 +79,8 @@ const maxBurstSize = 64
 const burstAcceptMs = 50
 const maxBurstPolls = 10
 
-/**
- * Runs the test.
- * @throws UsageError if the first connection fails or gets no reply
- */
-export function observeServer(
-  target: Target,
-  listener: Listener,
-  processes: readonly ServerProcess[],
-): Promise<Observations> {
-  return new ServerObserver(target, listener, processes).run()
-}
-
-class ServerObserver {
+/** Runs the test. */
+export class ServerObserver {
   readonly #target: Target
   readonly #listener: Listener
   readonly #client: ProbeClient
@@ -109,6 +98,7 @@ class ServerObserver {
     this.#client = new ProbeClient(listener.endpoint)
   }
 
+  /** @throws UsageError if the first connection fails or gets no reply */
   async run(): Promise<Observations> {
     const connectionsBefore = this.#listOtherConnections()
     await this.#detectProtocol()

@@ -5,7 +5,7 @@
 
 import { close, connect, poll, read, writeText } from '../../../../src/system/descriptors.js'
 import { negatedErrno } from '../../../../src/system/errno.js'
-import { addToEpoll, openEpoll, waitOnEpoll } from '../../../../src/tools/herd/lab/syscalls.js'
+import { epollAdd, epollWait, openEpoll } from '../../../../src/tools/herd/lab/syscalls.js'
 import type { SimulatedLoad } from '../../../../src/tools/simulate/sizing/load.js'
 
 const EAGAIN = negatedErrno('EAGAIN')
@@ -47,11 +47,11 @@ export function replayLoad(port: number, load: SimulatedLoad): RequestTiming[] {
         throw new Error('a request could not be sent')
       }
       openRequests.set(fd, { sent: sentAt, counts: sentCount++ >= load.count * 0.1 })
-      addToEpoll(epoll, fd, false)
+      epollAdd(epoll, fd, false)
       next = arrivals.next()
       continue
     }
-    const fd = waitOnEpoll(epoll, 0)
+    const fd = epollWait(epoll, 0)
     const request = openRequests.get(fd)
     if (request === undefined) {
       if (now() - startedAt > load.durationMs + drainTimeoutMs)
