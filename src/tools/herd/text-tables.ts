@@ -123,14 +123,15 @@ function buildColumns(
     .map((cell) => findBaseline(cell, cells))
     .find((found) => found !== undefined)
   const isLab = kind === 'lab'
+  const { kidSwitches, parentSwitches, kidCpu, parentCpu } = commonMetrics
   return [
     { title: isLab ? 'lab' : 'server', text: ({ strategy }) => strategy },
-    { title: 'switches', text: kidsAndParentText('kidSwitches', 'parentSwitches') },
+    { title: 'switches', text: kidsAndParentText(kidSwitches, parentSwitches) },
     ...(isLab
       ? [{ title: 'empty', text: medianText((line) => line.perConnection.emptyAccepts) }]
       : []),
     ...(isLab ? [{ title: 'waits', text: medianText((line) => line.perConnection.waits) }] : []),
-    { title: 'CPU us', text: formatCpu },
+    { title: 'CPU us', text: kidsAndParentText(kidCpu, parentCpu) },
     // In a closed loop, p50 is just clients divided by conn/s. For a burst, the last reply is more
     // telling.
     ...(shape === 'saturate' || shape === 'burst'
@@ -168,9 +169,7 @@ function formatSweep(group: readonly MeasurementGroup[]): string {
       title: `${kids}`,
       text: ({ strategy }: MeasurementGroup) => {
         const cell = findCell(strategy, kids)
-        return cell === undefined
-          ? ''
-          : formatValue(summarizeMetric(cell, commonMetrics.switches)?.median)
+        return cell === undefined ? '' : medianText(commonMetrics.switches)(cell)
       },
     })),
   ]
@@ -196,29 +195,16 @@ function medianText(metric: MetricExtractor): GroupColumn['text'] {
   return (cell) => formatValue(summarizeMetric(cell, metric)?.median)
 }
 
+/** The median for the kids, and in parentheses that for the parent, unless it is 0. */
 function kidsAndParentText(
-  kids: keyof typeof commonMetrics,
-  parent: keyof typeof commonMetrics,
+  ofKids: MetricExtractor,
+  ofParent: MetricExtractor,
 ): GroupColumn['text'] {
-  return (cell) =>
-    formatWithParentValue(
-      summarizeMetric(cell, commonMetrics[kids])?.median,
-      summarizeMetric(cell, commonMetrics[parent])?.median,
-    )
-}
-
-function formatCpu(cell: MeasurementGroup): string {
-  const median = (metric: MetricExtractor) => summarizeMetric(cell, metric)?.median
-  return formatWithParentValue(
-    median((line) => line.perConnection.kidCpuUs),
-    median((line) => line.perConnection.parentCpuUs),
-  )
-}
-
-function formatWithParentValue(kids: number | undefined, parent: number | undefined): string {
-  return parent === undefined || parent === 0
-    ? formatValue(kids)
-    : `${formatValue(kids)} (${formatValue(parent)})`
+  return (cell) => {
+    const kids = medianText(ofKids)(cell)
+    const parent = summarizeMetric(cell, ofParent)?.median
+    return parent ? `${kids} (${formatValue(parent)})` : kids
+  }
 }
 
 function formatJainIndex(cell: MeasurementGroup): string {

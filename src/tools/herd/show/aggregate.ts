@@ -10,8 +10,8 @@ import {
   baselineStrategy,
   type Strategy,
   type StrategyName,
-  strategies,
   strategyByName,
+  strategyNames,
 } from '../strategies.js'
 
 /** The measurements of all rounds for one combination of strategy, shape and kid count. */
@@ -45,24 +45,16 @@ export function groupMeasurements(lines: readonly ResultLine[]): MeasurementGrou
     if (line.type !== 'measurement') continue
     const { strategy, shape, kids } = line
     const key = `${strategy} ${shape} ${kids}`
-    const existingCell = cells.get(key)
-    if (existingCell !== undefined) existingCell.measurements.push(line)
-    else
-      cells.set(key, {
-        strategy,
-        kind: strategyByName(strategy).kind,
-        shape,
-        kids,
-        measurements: [line],
-      })
+    const { kind } = strategyByName(strategy)
+    const cell = cells.get(key) ?? { strategy, kind, shape, kids, measurements: [] }
+    cell.measurements.push(line)
+    cells.set(key, cell)
   }
-  const strategyIndex = ({ strategy }: MeasurementGroup) =>
-    strategies.findIndex(({ name }) => name === strategy)
   return [...cells.values()].sort(
     (a, b) =>
       shapeNames.indexOf(a.shape) - shapeNames.indexOf(b.shape) ||
       a.kids - b.kids ||
-      strategyIndex(a) - strategyIndex(b),
+      strategyNames.indexOf(a.strategy) - strategyNames.indexOf(b.strategy),
   )
 }
 
@@ -125,6 +117,8 @@ export const commonMetrics = {
   kidSwitches,
   parentSwitches,
   switches: (line) => kidSwitches(line) + parentSwitches(line),
+  kidCpu: ({ perConnection }) => perConnection.kidCpuUs,
+  parentCpu: ({ perConnection }) => perConnection.parentCpuUs,
   cpu: ({ perConnection: { kidCpuUs, parentCpuUs } }) =>
     kidCpuUs === null ? null : kidCpuUs + (parentCpuUs ?? 0),
   delay: ({ perConnection: { kidRunDelayUs, parentRunDelayUs } }) =>

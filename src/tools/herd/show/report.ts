@@ -3,7 +3,7 @@
 import { pluralize } from '../../../common/format.js'
 import { loadShapes } from '../load-shapes.js'
 import { hasConsecutiveRounds } from '../plan.js'
-import type { ResultLine, RunLine } from '../results.js'
+import type { MeasurementLine, ResultLine, RunLine } from '../results.js'
 import { baselineStrategy, strategies, strategyByName } from '../strategies.js'
 import { groupMeasurements, type MeasurementGroup } from './aggregate.js'
 import { describeMissingMeasurements } from './missing-measurements.js'
@@ -139,20 +139,15 @@ function renderWarnings(cells: readonly MeasurementGroup[], id?: string): string
     const affectedStrategies = [...roundsByStrategy].map(([strategy, rounds]) =>
       rounds === 1 ? strategy : `${strategy} (${rounds} rounds)`,
     )
-    return renderElement(
-      'li',
-      {},
-      escapeXml(`${first} Similar warnings apply to: ${affectedStrategies.join(', ')}.`),
-    )
+    return `${first} Similar warnings apply to: ${affectedStrategies.join(', ')}.`
   })
   const omittedCount = groups.size - items.length
-  if (omittedCount > 0)
-    items.push(renderElement('li', {}, `And ${omittedCount} more warnings: see results.jsonl.`))
+  if (omittedCount > 0) items.push(`And ${omittedCount} more warnings: see results.jsonl.`)
   return renderElement(
     'div',
     { class: 'care', id },
     '\u26a0 Interpret with care:',
-    renderElement('ul', {}, ...items),
+    renderList(items),
   )
 }
 
@@ -183,12 +178,7 @@ function abbreviateList(names: readonly string[]): string {
   return names.length > 6 ? `${shownNames}; and ${names.length - 6} more` : shownNames
 }
 
-function isUnreliable({
-  client,
-  overflows,
-  drops,
-  failed,
-}: MeasurementGroup['measurements'][number]): boolean {
+function isUnreliable({ client, overflows, drops, failed }: MeasurementLine): boolean {
   return client.saturated || overflows > 0 || drops > 0 || failed > 0
 }
 
@@ -204,30 +194,22 @@ function renderMethodology({ options }: RunLine, rest: readonly ResultLine[]): s
   )
   return [
     renderElement('h2', {}, 'Method'),
-    renderElement(
-      'ul',
-      {},
-      ...[
-        'All lab strategies use the same kid: it accepts, reads a byte, writes a byte and closes, using raw system calls. They differ only in which kids wake up. The servers handle each connection with Node.js sockets, so they are compared only with each other.',
-        hasConsecutiveRounds(options)
-          ? 'A quick sweep starts each strategy once per number of kids, and measures its rounds in a row. The speed of the machine may drift between strategies, so only counts get a ratio.'
-          : `Each round measures every strategy once, in random order (seed ${options.seed}), so a slowdown of the machine affects all strategies alike. Ratios are calculated within a round.`,
-        `The load client runs in a separate process, ends its connections with a reset, and reports how busy it was. The saturate shape runs ${options.clients} clients in a closed loop. The open and stall shapes have ${formatNumber(options.rate)} arrivals per second, and measure latency from the time when a connection should have started.`,
-        "Counters are read from /proc before and after each measurement, following a warm-up. Context switches are the kernel's own count of wakeups, including those that never reach the program. All threads are counted for servers, but only the main thread for the lab's kids.",
-        'Jain\'s index is 1 if all kids received the same number of connections. "If random" is the index that the same number of connections would give if they were assigned at random.',
-      ].map((text) => renderElement('li', {}, escapeXml(text))),
-    ),
+    renderList([
+      'All lab strategies use the same kid: it accepts, reads a byte, writes a byte and closes, using raw system calls. They differ only in which kids wake up. The servers handle each connection with Node.js sockets, so they are compared only with each other.',
+      hasConsecutiveRounds(options)
+        ? 'A quick sweep starts each strategy once per number of kids, and measures its rounds in a row. The speed of the machine may drift between strategies, so only counts get a ratio.'
+        : `Each round measures every strategy once, in random order (seed ${options.seed}), so a slowdown of the machine affects all strategies alike. Ratios are calculated within a round.`,
+      `The load client runs in a separate process, ends its connections with a reset, and reports how busy it was. The saturate shape runs ${options.clients} clients in a closed loop. The open and stall shapes have ${formatNumber(options.rate)} arrivals per second, and measure latency from the time when a connection should have started.`,
+      "Counters are read from /proc before and after each measurement, following a warm-up. Context switches are the kernel's own count of wakeups, including those that never reach the program. All threads are counted for servers, but only the main thread for the lab's kids.",
+      'Jain\'s index is 1 if all kids received the same number of connections. "If random" is the index that the same number of connections would give if they were assigned at random.',
+    ]),
     renderElement('h2', {}, 'Limits'),
-    renderElement(
-      'ul',
-      {},
-      ...[
-        'Everything runs over loopback on one machine. The client and the kids share its cores, so throughput reflects both. In short runs, counts are reliable, but p99 often is not, nor are throughput differences of less than a third.',
-        'Every strategy has one extra switch per connection, because a kid waits for the byte of its client. The sweep begins with one kid; its switches are not caused by a herd.',
-        'Accept mutexes other than a file lock, io_uring, and kid selection with BPF are not measured.',
-        'Overflows and drops are counted for the whole machine during a measurement.',
-      ].map((text) => renderElement('li', {}, escapeXml(text))),
-    ),
+    renderList([
+      'Everything runs over loopback on one machine. The client and the kids share its cores, so throughput reflects both. In short runs, counts are reliable, but p99 often is not, nor are throughput differences of less than a third.',
+      'Every strategy has one extra switch per connection, because a kid waits for the byte of its client. The sweep begins with one kid; its switches are not caused by a herd.',
+      'Accept mutexes other than a file lock, io_uring, and kid selection with BPF are not measured.',
+      'Overflows and drops are counted for the whole machine during a measurement.',
+    ]),
     unavailableItems.length === 0
       ? ''
       : renderElement('h2', {}, 'Left out') + renderElement('ul', {}, ...unavailableItems),
@@ -239,4 +221,8 @@ function renderMethodology({ options }: RunLine, rest: readonly ResultLine[]): s
       'All numbers are in results.jsonl; preforkd herd report regenerates this page from that file.',
     ),
   ]
+}
+
+function renderList(texts: readonly string[]): string {
+  return renderElement('ul', {}, ...texts.map((text) => renderElement('li', {}, escapeXml(text))))
 }

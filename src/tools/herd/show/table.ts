@@ -5,7 +5,6 @@
 
 import { formatPercent } from '../../../common/format.js'
 import type { ShapeName } from '../load-shapes.js'
-import type { MeasurementLine } from '../results.js'
 import {
   commonMetrics,
   findBaseline,
@@ -32,13 +31,6 @@ interface Column {
   readonly appliesTo?: (shape: ShapeName) => boolean
 }
 
-type PerConnectionKey = keyof MeasurementLine['perConnection']
-
-const perConnectionMetric =
-  (name: PerConnectionKey): MetricExtractor =>
-  ({ perConnection }) =>
-    perConnection[name]
-
 const hasMeaningfulLatency = (shape: ShapeName) => shape !== 'saturate' && shape !== 'burst'
 const hasMeaningfulSpread = (shape: ShapeName) => shape !== 'sweep'
 
@@ -46,10 +38,10 @@ const hasMeaningfulSpread = (shape: ShapeName) => shape !== 'sweep'
 const columns: readonly Column[] = [
   { heading: 'switches, kids', tooltip: 'context switches of all kids per connection', metric: commonMetrics.kidSwitches, format: formatNumber, showsRatio: true },
   { heading: 'switches, parent', tooltip: 'context switches of the parent per connection', metric: commonMetrics.parentSwitches, format: formatNumber },
-  { heading: 'waits returned', tooltip: 'times that the wait call returned, per connection', metric: perConnectionMetric('waits'), format: formatNumber },
-  { heading: 'empty accepts', tooltip: 'accepts that found nothing, per connection', metric: perConnectionMetric('emptyAccepts'), format: formatNumber },
-  { heading: 'CPU, kids', tooltip: 'CPU of all kids per connection', metric: perConnectionMetric('kidCpuUs'), format: formatMicroseconds, showsRatio: true },
-  { heading: 'CPU, parent', tooltip: 'CPU of the parent per connection', metric: perConnectionMetric('parentCpuUs'), format: formatMicroseconds },
+  { heading: 'waits returned', tooltip: 'times that the wait call returned, per connection', metric: ({ perConnection }) => perConnection.waits, format: formatNumber },
+  { heading: 'empty accepts', tooltip: 'accepts that found nothing, per connection', metric: ({ perConnection }) => perConnection.emptyAccepts, format: formatNumber },
+  { heading: 'CPU, kids', tooltip: 'CPU of all kids per connection', metric: commonMetrics.kidCpu, format: formatMicroseconds, showsRatio: true },
+  { heading: 'CPU, parent', tooltip: 'CPU of the parent per connection', metric: commonMetrics.parentCpu, format: formatMicroseconds },
   { heading: 'run queue delay', tooltip: 'how long kids and parent waited for a core, per connection', metric: commonMetrics.delay, format: formatMicroseconds },
   { heading: 'p50', tooltip: 'median latency', metric: commonMetrics.p50, format: formatMicroseconds, appliesTo: hasMeaningfulLatency },
   { heading: 'p99', tooltip: '99th percentile of latency', metric: commonMetrics.p99, format: formatMicroseconds, showsRatio: true, appliesTo: hasMeaningfulLatency },

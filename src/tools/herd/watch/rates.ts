@@ -41,14 +41,15 @@ export function computeRates(
 }
 
 function sumRates(allRates: readonly SchedulingRates[]): SchedulingRates {
-  const sum = (values: readonly (number | null)[]) =>
-    values.some((value) => value === null) ? null : values.reduce<number>((a, b) => a + (b ?? 0), 0)
+  const sum = (name: keyof SchedulingRates) =>
+    allRates.reduce((total, rates) => total + (rates[name] ?? 0), 0)
+  const sumIfKnown = (name: keyof SchedulingRates) =>
+    allRates.some((rates) => rates[name] === null) ? null : sum(name)
   return {
-    voluntarySwitchRate: sum(allRates.map(({ voluntarySwitchRate }) => voluntarySwitchRate)) ?? 0,
-    involuntarySwitchRate:
-      sum(allRates.map(({ involuntarySwitchRate }) => involuntarySwitchRate)) ?? 0,
-    cpuPercent: sum(allRates.map(({ cpuPercent }) => cpuPercent)),
-    runQueueDelayMs: sum(allRates.map(({ runQueueDelayMs }) => runQueueDelayMs)),
+    voluntarySwitchRate: sum('voluntarySwitchRate'),
+    involuntarySwitchRate: sum('involuntarySwitchRate'),
+    cpuPercent: sumIfKnown('cpuPercent'),
+    runQueueDelayMs: sumIfKnown('runQueueDelayMs'),
   }
 }
 
@@ -87,14 +88,11 @@ export function formatInterval(
 function formatRates(role: string, pid: string, rates: SchedulingRates | undefined): string {
   if (rates === undefined) return formatRow(role, pid, '-', '-', '-', '-')
   const { voluntarySwitchRate, involuntarySwitchRate, cpuPercent, runQueueDelayMs } = rates
-  const text = (value: number | null) => (value === null ? '-' : formatNumber(value))
+  const values = [voluntarySwitchRate, involuntarySwitchRate, cpuPercent, runQueueDelayMs]
   return formatRow(
     role,
     pid,
-    text(voluntarySwitchRate),
-    text(involuntarySwitchRate),
-    text(cpuPercent),
-    text(runQueueDelayMs),
+    ...values.map((value) => (value === null ? '-' : formatNumber(value))),
   )
 }
 

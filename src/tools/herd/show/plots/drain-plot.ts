@@ -45,11 +45,8 @@ export function drawBurstDrainPlot(cells: readonly MeasurementGroup[], title: st
 function responsesOverTime({ measurements }: MeasurementGroup): [number, number][] {
   const times = new Map<number, number[]>()
   for (const { drain } of measurements) {
-    for (const [ms, answered] of drain?.curve ?? []) {
-      const reachedTimes = times.get(answered)
-      if (reachedTimes === undefined) times.set(answered, [ms])
-      else reachedTimes.push(ms)
-    }
+    for (const [ms, answered] of drain?.curve ?? [])
+      times.set(answered, [...(times.get(answered) ?? []), ms])
   }
   const curve = [...times]
     .sort(([a], [b]) => a - b)

@@ -100,19 +100,17 @@ export function layOutLabels(
   top: number,
   bottom: number,
 ): number[] {
-  const order = preferredHeights
-    .map((_, i) => i)
-    .sort((a, b) => (preferredHeights[a] ?? 0) - (preferredHeights[b] ?? 0))
-  const placedHeights = new Array<number>(preferredHeights.length).fill(0)
+  const labels = preferredHeights.map((height) => ({ height }))
+  const topDown = [...labels].sort((a, b) => a.height - b.height)
   let next = top
-  for (const i of order) {
-    placedHeights[i] = Math.max(next, preferredHeights[i] ?? 0)
-    next = (placedHeights[i] ?? 0) + gap
+  for (const label of topDown) {
+    label.height = Math.max(next, label.height)
+    next = label.height + gap
   }
-  let last = Math.max(bottom, top + gap * (preferredHeights.length - 1))
-  for (const i of [...order].reverse()) {
-    placedHeights[i] = Math.min(last, placedHeights[i] ?? 0)
-    last = (placedHeights[i] ?? 0) - gap
+  let last = Math.max(bottom, top + gap * (labels.length - 1))
+  for (const label of topDown.reverse()) {
+    label.height = Math.min(last, label.height)
+    last = label.height - gap
   }
-  return placedHeights
+  return labels.map(({ height }) => height)
 }

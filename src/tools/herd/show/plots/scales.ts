@@ -70,26 +70,16 @@ export function logScale(
   const [bottom, top] = [Math.log(low), Math.log(high)]
   return {
     isLogarithmic: true,
-    ticks:
-      (tickValues ?? []).length > 0
-        ? createTicks(tickValues ?? [], low, high, format)
-        : logTicks(low, high, format),
+    ticks: tickValues?.length
+      ? tickValues
+          .filter((value) => isWithin(value, low, high))
+          .map((value) => ({ value, label: format(value) }))
+      : logTicks(low, high, format),
     toPixel: (value) => {
       const logValue = value > 0 ? clamp(Math.log(value), bottom, top) : bottom
       return from + ((to - from) * (logValue - bottom)) / (top - bottom)
     },
   }
-}
-
-function createTicks(
-  tickValues: readonly number[],
-  low: number,
-  high: number,
-  format: AxisFormatter,
-): Tick[] {
-  return tickValues
-    .filter((value) => value >= low * 0.999 && value <= high * 1.001)
-    .map((value) => ({ value, label: format(value) }))
 }
 
 /** The round multipliers within one decade. */
@@ -108,7 +98,7 @@ function logTicks(low: number, high: number, format: AxisFormatter): Tick[] {
   for (let power = first; power <= last; power++) {
     for (const multiplier of multipliers) {
       const value = multiplier * 10 ** power
-      if (value < low * 0.999 || value > high * 1.001) continue
+      if (!isWithin(value, low, high)) continue
       // 1.5 is the closest to its neighbor, and their labels would touch on a whole decade.
       const maxDecades = multiplier === 1.5 ? 0.8 : 2.5
       const isLabelled =
@@ -130,6 +120,10 @@ function roundUp(value: number): number {
   const power = 10 ** Math.floor(Math.log10(value))
   const multiplier = roundNumbers.find((multiplier) => multiplier * power >= value * 0.999999) ?? 10
   return multiplier * power
+}
+
+function isWithin(value: number, low: number, high: number): boolean {
+  return value >= low * 0.999 && value <= high * 1.001
 }
 
 function clamp(value: number, low: number, high: number): number {

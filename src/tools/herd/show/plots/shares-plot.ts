@@ -5,7 +5,7 @@
 
 import { formatPercent } from '../../../../common/format.js'
 import { type MeasurementGroup, summarizeMetric } from '../aggregate.js'
-import { drawLinePlot } from './line-plot.js'
+import { drawLinePlot, type Series } from './line-plot.js'
 import { emptyPlot, type Plot, plotWidth } from './plot.js'
 import { formatNumber, linearScale } from './scales.js'
 import { renderElement, renderLabel } from './svg.js'
@@ -129,10 +129,6 @@ export function drawLorenzPlot(cells: readonly MeasurementGroup[], title: string
 }
 
 /** Proportional to the area under the curve, which is larger for a more even distribution. */
-function areaUnderCurve({
-  points,
-}: {
-  readonly points: readonly (readonly [number, number])[]
-}): number {
+function areaUnderCurve({ points }: Series): number {
   return points.reduce((sum, [, y]) => sum + y, 0)
 }

@@ -2,10 +2,10 @@
  * The light and dark color themes of the plots. Embedded in every SVG file, and once in the report.
  */
 
-import type { StrategyName } from '../../strategies.js'
+import { type StrategyName, strategyNames } from '../../strategies.js'
 
 /*
- * One color per strategy, in the order of the table below. The first eight follow the
+ * One color per strategy, in the order of `strategies`. The first eight follow the
  * colorblind-safe Okabe-Ito palette, with yellow and orange darkened to show up on white. The last
  * four are for the real servers, which never share a plot with the others. No plot relies on color
  * alone, because every line is labeled.
@@ -39,25 +39,10 @@ const darkColors = [
   '#b5e07a',
 ]
 
-const colorIndexes: Readonly<Record<StrategyName, number>> = {
-  accept: 0,
-  poll: 1,
-  epoll: 2,
-  epollexclusive: 3,
-  reuseport: 4,
-  flock: 5,
-  command: 6,
-  queue: 7,
-  preforkd: 8,
-  'cluster-rr': 9,
-  'cluster-none': 10,
-  'cluster-reuseport': 11,
-}
-
 /** The CSS class for a strategy's color. Unknown names are gray. */
 export function colorClass(name: string): string {
-  const number = Object.hasOwn(colorIndexes, name) ? colorIndexes[name as StrategyName] : undefined
-  return number === undefined ? 'c-other' : `c${number}`
+  const index = strategyNames.indexOf(name as StrategyName)
+  return index === -1 ? 'c-other' : `c${index}`
 }
 
 function cssVariables(list: readonly string[], extraCss: string): string {
