@@ -79,11 +79,15 @@ export class SimulatedMachine {
   }
 
   #enqueue(process: SimulatedProcess): void {
+    this.#addToRunQueue(process)
+    this.#scheduleProcesses()
+  }
+
+  #addToRunQueue(process: SimulatedProcess): void {
     process.state = 'waits'
     process.queuedAt = this.#clock.now
     if (process.hasPriority) this.#runQueue.unshift(process)
     else this.#runQueue.push(process)
-    this.#scheduleProcesses()
   }
 
   #scheduleProcesses(): void {
@@ -112,12 +116,7 @@ export class SimulatedMachine {
       return
     }
     if (process.state === 'gone' || process.isStopped || process.sliceUsedMs >= timeSliceMs) {
-      if (process.state === 'runs') {
-        process.state = 'waits'
-        process.queuedAt = this.#clock.now
-        if (process.hasPriority) this.#runQueue.unshift(process)
-        else this.#runQueue.push(process)
-      }
+      if (process.state === 'runs') this.#addToRunQueue(process)
       this.#releaseCpu(process)
       return
     }

@@ -13,6 +13,7 @@ import { parseOptions } from '../../options/parse.js'
 import type { PreforkerOptions } from '../../options/registry.js'
 import { buildCoreSettings } from '../../parent/loop/settings.js'
 import { hasNoSlotLimit } from '../../protocol/kid-settings.js'
+import { parseInteger } from '../herd/lab/lab-options.js'
 import {
   type ReadConfiguration,
   type SimulateRequest,
@@ -195,10 +196,5 @@ function parseIntegerFlag(
   max: number,
 ): number {
   const text = flagValues[name]
-  if (text === undefined) return defaultValue
-  const number = /^\d{1,10}$/.test(text) ? Number(text) : 0
-  if (number >= 1 && number <= max) return number
-  throw new UsageError(
-    `${flagName(name)} must be a whole number from 1 to ${max}, not ${JSON.stringify(text)}`,
-  )
+  return text === undefined ? defaultValue : parseInteger(flagName(name), text, 1, max)
 }

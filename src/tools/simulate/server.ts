@@ -223,9 +223,8 @@ export class SimulatedServer implements KidKernel, ParentKernel, ServiceHost {
   }
 
   wakeKid(number: number): void {
-    const kid = this.kids.get(number)
-    const process = kid && this.processes.get(kid)
-    if (process !== undefined && kid?.isAlive) this.machine.wake(process)
+    const process = this.#processOf(number)
+    if (process !== undefined && this.kids.get(number)?.isAlive) this.machine.wake(process)
   }
 
   onKidWrote(number: number): void {

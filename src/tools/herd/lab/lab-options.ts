@@ -127,7 +127,8 @@ function parseKidCounts(text: string): number[] {
   return distinctSizes
 }
 
-function parseInteger(flag: string, text: string, min: number, max: number): number {
+/** @throws UsageError unless the flag's text is a whole number in the range */
+export function parseInteger(flag: string, text: string, min: number, max: number): number {
   const value = /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN
   if (value >= min && value <= max) return value
   throw new UsageError(

@@ -2,9 +2,12 @@
 
 /** The quantile `p` (0 to 1) of the values; NaN if there are none. */
 export function percentile(values: readonly number[], p: number): number {
-  if (values.length === 0) return Number.NaN
-  const sorted = Float64Array.from(values).sort()
-  return sorted[Math.min(sorted.length - 1, Math.floor(p * sorted.length))] as number
+  return quantile(Float64Array.from(values).sort(), p)
+}
+
+/** Like `percentile`, for values that are sorted already. */
+export function quantile(sorted: Float64Array, p: number): number {
+  return sorted[Math.min(sorted.length - 1, Math.floor(p * sorted.length))] ?? Number.NaN
 }
 
 /** The median and range of a value over several rounds. */

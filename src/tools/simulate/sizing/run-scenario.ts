@@ -91,7 +91,8 @@ export function runScenario(scenario: Scenario): SimulationResult {
     balanceAlgorithm = 'round-robin',
   } = scenario
   const { clientTimeoutMs = never, isUnbounded = settings.growsWithLoad } = scenario
-  const [waits, latencies]: number[][] = [[], []]
+  const waits: number[] = []
+  const latencies: number[] = []
   const clock = new Clock()
   const environment: Partial<SimulationEnvironment> = {
     cores,
@@ -107,8 +108,8 @@ export function runScenario(scenario: Scenario): SimulationResult {
       const { isMeasured, arrivedAt, startedAt } = trackedRequest
       trackedRequest.isServed = true
       if (!isMeasured || clock.now - arrivedAt > clientTimeoutMs) return
-      waits?.push(startedAt - arrivedAt)
-      latencies?.push(clock.now - arrivedAt)
+      waits.push(startedAt - arrivedAt)
+      latencies.push(clock.now - arrivedAt)
     },
   }
   const servers = Array.from(
@@ -168,13 +169,13 @@ export function runScenario(scenario: Scenario): SimulationResult {
   const totalUsedSlots = sumOf(countedSnapshots, ({ usedSlots }) => usedSlots)
   return {
     arrivedCount: load.count - warmUpCount,
-    unservedCount: load.count - warmUpCount - (waits?.length ?? 0),
+    unservedCount: load.count - warmUpCount - waits.length,
     goodput:
       clientTimeoutMs === never
         ? undefined
-        : (1_000 * (waits?.length ?? 0)) / Math.max(1, end - measuredFrom),
-    waitTimesMs: Float64Array.from(waits ?? []).sort(),
-    latenciesMs: Float64Array.from(latencies ?? []).sort(),
+        : (1_000 * waits.length) / Math.max(1, end - measuredFrom),
+    waitTimesMs: Float64Array.from(waits).sort(),
+    latenciesMs: Float64Array.from(latencies).sort(),
     slotUtilization: isUnbounded ? undefined : totalUsedSlots / Math.max(1, totalSlots),
     cpuUtilization:
       end > measuredFrom ? (used - usedBefore) / (end - measuredFrom) / (cores * hostCount) : 0,
@@ -244,12 +245,4 @@ class LoadGenerator {
       this.#connect(trackedRequest, attempts + 1)
     })
   }
-}
-
-/** The quantile `p` (0 to 1) of sorted values; NaN if there are none. */
-export function quantile(sortedValues: Float64Array, p: number): number {
-  return (
-    sortedValues[Math.min(sortedValues.length - 1, Math.floor(p * sortedValues.length))] ??
-    Number.NaN
-  )
 }

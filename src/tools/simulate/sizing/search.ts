@@ -1,7 +1,8 @@
 /** Searches for the smallest pool that meets a latency target, such as `p99 wait < 50ms`. */
 
 import { UsageError } from '../../../common/errors.js'
-import { quantile, type SimulationResult } from './run-scenario.js'
+import { quantile } from '../../herd/statistics/statistics.js'
+import type { SimulationResult } from './run-scenario.js'
 import { parseTime } from './service-time.js'
 
 /** The largest pool size to try. */

@@ -3,7 +3,8 @@
 import { type Column, formatTable, sparklineBarFor } from '../../../common/columns.js'
 import { formatDuration } from '../../../common/format.js'
 import { formatNumber } from '../../herd/show/plots/scales.js'
-import { quantile, type SimulationResult } from './run-scenario.js'
+import { quantile } from '../../herd/statistics/statistics.js'
+import type { SimulationResult } from './run-scenario.js'
 
 /** One variant of the options, and its result. */
 export interface ResultRow {

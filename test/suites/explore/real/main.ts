@@ -8,9 +8,9 @@ import { parseArgs } from 'node:util'
 import { alignColumns } from '../../../../src/common/columns.js'
 import { cpuTimesOf } from '../../../../src/system/processes/cpu-wait.js'
 import { formatNumber } from '../../../../src/tools/herd/show/plots/scales.js'
-import { percentile } from '../../../../src/tools/herd/statistics/statistics.js'
+import { percentile, quantile } from '../../../../src/tools/herd/statistics/statistics.js'
 import { poissonLoad, type SimulatedLoad } from '../../../../src/tools/simulate/sizing/load.js'
-import { quantile, runScenario } from '../../../../src/tools/simulate/sizing/run-scenario.js'
+import { runScenario } from '../../../../src/tools/simulate/sizing/run-scenario.js'
 import {
   parseServiceModel,
   withBlockingRequests,

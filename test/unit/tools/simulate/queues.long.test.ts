@@ -4,12 +4,12 @@
  */
 
 import t, { type Test } from 'tap'
+import { quantile } from '../../../../src/tools/herd/statistics/statistics.js'
 import { Clock } from '../../../../src/tools/simulate/clock.js'
 import { SimulatedServer } from '../../../../src/tools/simulate/server.js'
 import { type BalanceAlgorithm, Balancer } from '../../../../src/tools/simulate/sizing/balancer.js'
 import { poissonLoad } from '../../../../src/tools/simulate/sizing/load.js'
 import {
-  quantile,
   runScenario,
   type SimulationResult,
 } from '../../../../src/tools/simulate/sizing/run-scenario.js'
