@@ -41,7 +41,6 @@ function documentedOutcome(pair: readonly Signal[]): {
   let isUpgrading = false
   for (const signal of pair) {
     const facts = {
-      hasWaitingSupervisor: false,
       isOnTerminal: false,
       msSinceStopSignal: undefined,
       msSinceTerminalClosed: undefined,

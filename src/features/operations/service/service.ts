@@ -149,10 +149,8 @@ export class Service {
     if (user !== undefined) disableCoreDumps()
     if (scheduling === 'batch') useBatchScheduling()
     // Install the handlers before writing the pid file, or an early signal could kill the process.
-    const removeSignalHandlers = handleSignals(server, this, {
-      hasWaitingSupervisor: () => this.#upgrade.refusalReason !== undefined,
-      stopsOnSigusr2: server.options.upgrade !== 'on' && isRestartedBySigusr2(),
-    })
+    const stopsOnSigusr2 = server.options.upgrade !== 'on' && isRestartedBySigusr2()
+    const removeSignalHandlers = handleSignals(server, this, stopsOnSigusr2)
     const stopReaping = reapOrphans(server.log)
     try {
       this.#pidFile = pidFile === undefined ? undefined : await this.#takePidFile(pidFile)

@@ -50,11 +50,6 @@ export interface SignalContext {
   state: ServerState
   /** An upgrade is in progress, or waits for a reload. */
   isUpgrading: boolean
-  /**
-   * A supervisor waits for this process: its exit would stop the container or start a second
-   * server.
-   */
-  hasWaitingSupervisor: boolean
   /** The first start has failed and is being retried, so the server may never be up. */
   isRetryingStart?: boolean
   /** The parent runs on a terminal, which sends SIGWINCH whenever its window is resized. */
@@ -76,7 +71,6 @@ export type SignalAction =
   | 'reload'
   | 'reopenLog'
   | 'upgrade'
-  | 'refuseUpgrade'
   | 'more'
   | 'fewer'
   | 'park'
@@ -85,14 +79,7 @@ export type SignalAction =
 
 /** Decides what to do about a signal: the table in states.ts, and its exceptions. */
 export function actionForSignal(signal: Signal, context: SignalContext): SignalAction {
-  const {
-    state,
-    isUpgrading,
-    hasWaitingSupervisor,
-    isOnTerminal,
-    msSinceStopSignal = 0,
-    msSinceTerminalClosed,
-  } = context
+  const { state, isUpgrading, isOnTerminal, msSinceStopSignal = 0, msSinceTerminalClosed } = context
   // Only a second signal makes a stop quick, even if the stop began before the first one.
   if (msSinceStopSignal >= duplicateSignalWindowMs) {
     if (signal === 'SIGTERM' && state === 'draining') return 'quit'
@@ -107,7 +94,7 @@ export function actionForSignal(signal: Signal, context: SignalContext): SignalA
   const outcome = outcomeOf(signal, state)
   if (outcome === 'defer') return 'later'
   if (outcome === 'ignore' || (signal === 'SIGUSR2' && isUpgrading)) return 'nothing'
-  return signal === 'SIGUSR2' && hasWaitingSupervisor ? 'refuseUpgrade' : actionBySignal[signal]
+  return actionBySignal[signal]
 }
 
 const actionBySignal: Readonly<Record<Signal, SignalAction>> = {

@@ -51,14 +51,13 @@ export function takeBufferedSignals(): Signal[] {
 
 /**
  * Installs a handler for each signal that a service handles. SIGUSR1 needs one from the start, or
- * Node.js would open its inspector. `hasWaitingSupervisor` is true if a supervisor waits for this
- * process, so that an upgrade is refused. With `stopsOnSigusr2`, SIGUSR2 acts like SIGTERM. Returns
- * a function that restores the default actions, to be called when the server has stopped.
+ * Node.js would open its inspector. With `stopsOnSigusr2`, SIGUSR2 acts like SIGTERM. Returns a
+ * function that restores the default actions, to be called when the server has stopped.
  */
 export function handleSignals(
   server: Server,
   service: ServerService,
-  supervision: { hasWaitingSupervisor(): boolean; readonly stopsOnSigusr2: boolean },
+  stopsOnSigusr2: boolean,
 ): () => void {
   const stop = (graceful: boolean) => void service.stop({ graceful }).catch(() => {})
   // Failures are only logged.
@@ -68,7 +67,6 @@ export function handleSignals(
     reload: () => void service.reload(),
     reopenLog: () => server.reopenLog(),
     upgrade: () => void service.upgrade(),
-    refuseUpgrade: () => void service.upgrade(),
     more: () => server.resize(1),
     fewer: () => server.resize(-1),
     park: () => server.park(),
@@ -83,9 +81,8 @@ export function handleSignals(
   const isInContainer = server.options.container === 'on'
   const terminal = new TerminalWatcher(() => onSignal('SIGHUP'))
   const onSignal = (received: Signal) => {
-    const signal = received === 'SIGUSR2' && supervision.stopsOnSigusr2 ? 'SIGTERM' : received
+    const signal = received === 'SIGUSR2' && stopsOnSigusr2 ? 'SIGTERM' : received
     const isUpgrading = server.reloads.changeQueue.isPending('upgrade')
-    const hasWaitingSupervisor = signal === 'SIGUSR2' && supervision.hasWaitingSupervisor()
     const now = performance.now()
     const msSinceStopSignal = firstStopSignalAt === undefined ? undefined : now - firstStopSignalAt
     if (signal === 'SIGTERM' || signal === 'SIGINT') firstStopSignalAt ??= now
@@ -94,7 +91,6 @@ export function handleSignals(
     const action = actionForSignal(signal, {
       state: server.state,
       isUpgrading,
-      hasWaitingSupervisor,
       isRetryingStart,
       isOnTerminal,
       isInContainer,

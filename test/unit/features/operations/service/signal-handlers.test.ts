@@ -42,10 +42,7 @@ function setUp(t: Test) {
     upgrade: () => server.record('upgrade'),
   } as unknown as ServerService
   const install = (stopsOnSigusr2 = false) => {
-    const remove = handleSignals(server.server, service, {
-      hasWaitingSupervisor: () => false,
-      stopsOnSigusr2,
-    })
+    const remove = handleSignals(server.server, service, stopsOnSigusr2)
     t.teardown(remove)
     return remove
   }

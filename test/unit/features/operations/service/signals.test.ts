@@ -12,7 +12,6 @@ import { stateAfterAction } from '../../../../support/fakes/state-after-signal.j
 
 const baseContext = {
   isUpgrading: false,
-  hasWaitingSupervisor: false,
   isOnTerminal: false,
   msSinceStopSignal: undefined,
   msSinceTerminalClosed: undefined,
@@ -37,11 +36,7 @@ function allContexts(): SignalContext[] {
   const booleans = [false, true]
   return allStates.flatMap((state) =>
     booleans.flatMap((isUpgrading) =>
-      booleans.flatMap((hasWaitingSupervisor) =>
-        booleans.map((isOnTerminal) => {
-          return { ...baseContext, state, isUpgrading, hasWaitingSupervisor, isOnTerminal }
-        }),
-      ),
+      booleans.map((isOnTerminal) => ({ ...baseContext, state, isUpgrading, isOnTerminal })),
     ),
   )
 }
@@ -104,10 +99,7 @@ t.test(
               `${JSON.stringify(context)} ${triple} ${pauseMs}: ${end}, not ${expected}`,
             )
           // There is never a second upgrade, nor one during a stop.
-          const isUpgradeForbidden =
-            context.isUpgrading ||
-            context.hasWaitingSupervisor ||
-            stopRankByState[context.state] !== 0
+          const isUpgradeForbidden = context.isUpgrading || stopRankByState[context.state] !== 0
           const upgradeCount = actions.filter((action) => action === 'upgrade').length
           if (upgradeCount > (isUpgradeForbidden ? 0 : 1))
             mismatches.push(`${JSON.stringify(context)} ${triple}`)
@@ -150,17 +142,6 @@ t.test(
       )
       const windowSignals = isOnTerminal ? [] : ['SIGWINCH']
       t.same(deferredSignals, ['SIGHUP', 'SIGUSR2', 'SIGTTIN', 'SIGTTOU', ...windowSignals])
-    }
-  },
-)
-
-t.test(
-  'actionForSignal: an upgrade is refused if a supervisor waits for this process',
-  async (t) => {
-    for (const state of ['running', 'parked'] as const) {
-      const context = { ...baseContext, state, hasWaitingSupervisor: true }
-      t.equal(actionForSignal('SIGUSR2', context), 'refuseUpgrade')
-      t.equal(simulate(context, ['SIGUSR2', 'SIGUSR2'], 1).end, state)
     }
   },
 )
