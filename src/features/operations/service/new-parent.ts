@@ -25,7 +25,7 @@ import {
   startProcess,
 } from '../../../system/processes/start-process.js'
 import { newParentUpLine, stopLines } from './system/handover.js'
-import { encodeHandover, type FeatureState } from './system/handover-format.js'
+import { encodeHandover, type HandoverState } from './system/handover-format.js'
 
 /** Like a kid, a new parent that has to wait for a CPU gets up to this many times its timeout. */
 const maxTimeoutFactor = 10
@@ -59,22 +59,14 @@ export class NewParent {
     { nodePath, scriptPath }: PreforkdCommand,
     listeners: readonly KeyedListener[],
     env: NodeJS.ProcessEnv,
-    firstKid: number,
-    workers: number,
-    state: FeatureState = {},
+    state: HandoverState,
   ) {
     const { fileTrust, clientLimits } = state
     const [answerFd, theirAnswerFd] = openSocketPair()
     let sockets: readonly [number, number] | undefined
     try {
       sockets = openSocketPair()
-      const { fds, env: variables } = encodeHandover(
-        listeners,
-        theirAnswerFd,
-        firstKid,
-        workers,
-        state,
-      )
+      const { fds, env: variables } = encodeHandover(listeners, theirAnswerFd, state)
       const lockFds = clientLimits?.lockFd === undefined ? [] : [clientLimits.lockFd]
       const flags = fileTrust?.users.length ? flagsWithoutEnvFiles() : process.execArgv
       this.#process = startProcess(nodePath, [...flags, scriptPath, ...process.argv.slice(2)], {

@@ -188,7 +188,9 @@ export class Upgrade {
     const { admin, messages, schedule, clientLimits, apps } = this.#features
     const ports = apps?.ports.beforeChange(isForced) ?? []
     const listeners = [...server.openListeners, ...(admin?.handoverListeners ?? [])]
-    const newParent = new NewParent(command, listeners, env, firstKid, workers, {
+    const newParent = new NewParent(command, listeners, env, {
+      firstKid,
+      workers,
       fileTrust: server.fileTrust.trustRecord,
       schedule: schedule.handoverState,
       clientLimits: hasClientLimits(server.options) ? clientLimits : undefined,

@@ -116,7 +116,7 @@ function buildHandover(listeners: readonly KeyedListener[]): Handover {
   const inheritedListeners = listeners.map(({ key, listener }) => {
     return { key, listener: { ...listener, fd: binding.duplicate(listener.fd, 3) } }
   })
-  return new Handover(inheritedListeners, openSync('/dev/null', 'w'))
+  return new Handover({ left: inheritedListeners, replyFd: openSync('/dev/null', 'w') })
 }
 
 const upgrades: [AddressTemplates, AddressTemplates, string[], PreforkerOptions?][] = [

@@ -92,7 +92,7 @@ test('upgrade handover: listeners round-trip, and their descriptors become close
   const firstKid = 101
   const workerCount = 2
   const left = listenerFds.map((fd) => ({ key: `${fd}`, listener: { ...listenerOn(fd), file } }))
-  const { fds, env } = encodeHandover(left, answerFd, firstKid, workerCount)
+  const { fds, env } = encodeHandover(left, answerFd, { firstKid, workers: workerCount })
   t.strictSame(fds, [...listenerFds, answerFd])
   t.strictSame(decodeHandover(env[handoverVariable] as string).left, left)
   t.strictSame(inheritedAddresses(env), ['old=127.0.0.1:3', 'old=127.0.0.1:4'])
@@ -126,7 +126,7 @@ test('Handover: claimed listeners count as inherited until confirmTakeover(), wh
     { key: 'claimed by its address', listener: listenerOn(903) },
     { key: 'unclaimed', listener: unclaimed },
   ]
-  const handover = new Handover(keyed, answerFd, socketFd)
+  const handover = new Handover({ left: keyed, replyFd: answerFd, socketFd })
   const claimed = [
     ...handover.claimListeners('both'),
     ...handover.claimListeners('127.0.0.1:903', 'new'),
@@ -158,10 +158,10 @@ test('Handover: a Unix socket whose file is gone is not claimed, and a failure r
   ]
   unlinkSync(addresses[1].path)
   const { closed, answerFd, readAnswer } = fakeDescriptors(t)
-  const handover = new Handover(
-    [kept, lost].map((listener) => ({ key: 'k', listener })),
-    answerFd,
-  )
+  const handover = new Handover({
+    left: [kept, lost].map((listener) => ({ key: 'k', listener })),
+    replyFd: answerFd,
+  })
   t.strictSame(handover.claimAllListeners(), [{ key: 'k', listener: { ...kept, inherited: true } }])
   handover.discard('x'.repeat(2_000))
   t.equal(readAnswer(), 'x'.repeat(1_000))

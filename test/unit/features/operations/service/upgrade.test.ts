@@ -23,7 +23,7 @@ useRealTimeScale()
 
 function startNewParent(t: Test) {
   const [clock, children] = [new FakeClock(t), fakeSpawn(t)]
-  const newParent = new NewParent(resolvePreforkdCommand(), [], {}, 1, 0)
+  const newParent = new NewParent(resolvePreforkdCommand(), [], {}, { firstKid: 1, workers: 0 })
   t.teardown(() => newParent.socket.destroy())
   return { clock, newParent, child: children[0] as FakeChild }
 }
@@ -130,7 +130,9 @@ test('NewParent: leaves no descriptor open, whether or not it could be started',
     () => replaceProperties(t, childProcess, { spawn: throwsErrno('EMFILE') }),
   ]) {
     const restore = fail()
-    t.throws(() => new NewParent(resolvePreforkdCommand(), [], {}, 1, 0), { code: 'EMFILE' })
+    t.throws(() => new NewParent(resolvePreforkdCommand(), [], {}, { firstKid: 1, workers: 0 }), {
+      code: 'EMFILE',
+    })
     restore()
     t.strictSame(newFds(), [])
   }
