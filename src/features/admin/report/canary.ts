@@ -31,19 +31,13 @@ export function buildCanaryReport(
   kids: readonly MeasuredKid[],
 ): CanaryReport | null {
   if (canary === undefined) return null
-  return {
-    ...canary,
-    new: buildReleaseReport(
-      canary.new,
-      (fraction) => requests.canaryResponseTime('new', fraction),
+  const buildReport = (name: 'new' | 'old') =>
+    buildReleaseReport(
+      canary[name],
+      (fraction) => requests.canaryResponseTime(name, fraction),
       kids,
-    ),
-    old: buildReleaseReport(
-      canary.old,
-      (fraction) => requests.canaryResponseTime('old', fraction),
-      kids,
-    ),
-  }
+    )
+  return { ...canary, new: buildReport('new'), old: buildReport('old') }
 }
 
 function buildReleaseReport(

@@ -31,7 +31,7 @@ export interface DiagnosisInput {
   readonly leak?: LeakReport | undefined
   readonly failedConnections?: FailedConnectionsReport | undefined
   readonly machine: MachineReport | undefined
-  readonly requests: (RequestsReport & Partial<RequestRecords>) | undefined
+  readonly requests?: (RequestsReport & Partial<RequestRecords>) | undefined
 }
 
 /** The fractions of 5xx responses or failed connections that are a warning, or bad. */

@@ -36,18 +36,8 @@ export function redactReport(report: ServerReport): object {
   const { pid: _, version: __, node: ___, url: ____, projects: _____, ...rest } = report
   // Request paths may contain tokens.
   const requests = report.requests && withoutPaths(report.requests)
-  const { now, machine, failing, crashing } = report
   const leak = report.leak && { at: report.leak.at, kid: report.leak.kid }
-  const findings = diagnoseProblems({
-    now,
-    machine,
-    requests,
-    failedConnections: report.failedConnections,
-    leak,
-    failing,
-    crashing,
-    timeScale: readTimeScale(),
-  })
+  const findings = diagnoseProblems({ ...report, requests, leak, timeScale: readTimeScale() })
   return {
     ...rest,
     slowStart: undefined,

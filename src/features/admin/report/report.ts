@@ -153,9 +153,7 @@ export function buildServerReport(collector: StatusCollector) {
     findings: diagnoseProblems({
       timeScale: readTimeScale(),
       now,
-      requests: figures.requests,
-      failedConnections: figures.failedConnections,
-      leak: figures.leak,
+      ...figures,
       machine,
       failing: isFailing,
       crashing: isCrashing,
