@@ -81,8 +81,8 @@ const verdictTexts: Record<CheckReport['verdict'], string> = {
 }
 
 /** Completes a sentence whose subject is the release. */
-export function summarizeCheck({ verdict, detail }: CheckReport): string {
-  return `${verdictTexts[verdict]}: ${detail}`
+export function summarizeCheck(release: string, { verdict, detail }: CheckReport): string {
+  return `${release} ${verdictTexts[verdict]}: ${detail}`
 }
 
 const skipReasonTexts: Record<Exclude<CheckSkipReason, 'notRequested'>, string> = {

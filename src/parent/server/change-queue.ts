@@ -15,12 +15,12 @@ const isReload = (request: ChangeRequest | undefined): boolean =>
  * Performs a change, and settles when it is done. If `signal` is aborted, it was canceled and must
  * stop.
  */
-type PerformChange = (signal: AbortSignal) => Promise<void>
+type PerformChange<Result = unknown> = (signal: AbortSignal) => Promise<Result>
 
 interface ChangeRequest {
   change: PerformChange
   readonly kind: ChangeKind
-  readonly done: Deferred
+  readonly done: Deferred<unknown>
   readonly controller: AbortController
 }
 
@@ -69,7 +69,7 @@ export class ChangeQueue {
    * Queues a change, which starts when all earlier ones are done. Of several queued changes of one
    * kind, only the last is performed, and all callers get its result.
    */
-  enqueue(kind: ChangeKind, change: PerformChange): Promise<void> {
+  enqueue<Result>(kind: ChangeKind, change: PerformChange<Result>): Promise<Result> {
     const queuedRequest = this.#queuedRequests.get(kind)
     if (queuedRequest !== undefined) {
       queuedRequest.change = change
@@ -81,14 +81,19 @@ export class ChangeQueue {
         this.#queuedRequests.delete(kind)
         this.#queuedRequests.set(kind, queuedRequest)
       }
-      return queuedRequest.done.promise
+      return queuedRequest.done.promise as Promise<Result>
     }
-    const request = { change, kind, done: new Deferred(), controller: new AbortController() }
+    const request = {
+      change,
+      kind,
+      done: new Deferred<unknown>(),
+      controller: new AbortController(),
+    }
     this.#queuedRequests.set(kind, request)
     this.#startNextRequest()
     if (this.#queuedRequests.has(kind) && isReload(this.#currentRequest))
       this.#onChangeQueuedBehindReload()
-    return request.done.promise
+    return request.done.promise as Promise<Result>
   }
 
   /**
@@ -133,13 +138,13 @@ export class ChangeQueue {
     this.#currentRequest = next
     this.#isLoadingOptions = isReload(next)
     next.change(next.controller.signal).then(
-      () => this.#settleRequest(next),
+      (result) => this.#settleRequest(next, undefined, result),
       (error: Error) => this.#settleRequest(next, error),
     )
   }
 
-  #settleRequest(request: ChangeRequest, error?: Error): void {
-    request.done.settle(error)
+  #settleRequest(request: ChangeRequest, error?: Error, result?: unknown): void {
+    request.done.settle(error, result)
     if (this.#currentRequest !== request) return
     this.#currentRequest = undefined
     this.markOptionsApplied()

@@ -84,11 +84,6 @@ interface QueuedReload {
   readonly mode: ReloadMode
 }
 
-/** Reloads that are coalesced share one `outcome`, which is filled when they have succeeded. */
-interface CoalescedReload extends QueuedReload {
-  readonly outcome: { report?: ReloadReport | undefined }
-}
-
 export class ReloadController {
   /** Undefined until a reload has succeeded. */
   lastReport: ReloadReport | undefined
@@ -97,7 +92,7 @@ export class ReloadController {
   readonly changeQueue: ChangeQueue
   readonly #lifecycle: ServerLifecycle
   readonly #canUpgrade: () => boolean
-  #queuedReload: CoalescedReload | undefined
+  #queuedReload: QueuedReload | undefined
   /** The result of the current or last reload. */
   #reloadResult = new Deferred()
   /** The abort signal of that reload. */
@@ -164,17 +159,18 @@ export class ReloadController {
     reload: QueuedReload,
     perform: (signal: AbortSignal, merged: QueuedReload) => Promise<unknown>,
   ): Promise<ReloadResult> {
-    const outcome = this.#queuedReload?.outcome ?? {}
     const merged = this.#mergeWithQueuedReload(reload)
-    this.#queuedReload = { ...merged, outcome }
-    await this.changeQueue.enqueue('reload', async (signal) => {
-      this.#queuedReload = undefined
-      await perform(signal, merged)
-      outcome.report = this.lastReport
-    })
-    const { generation, release, check } = outcome.report as ReloadReport
+    this.#queuedReload = merged
+    const { generation, release, check } = await this.changeQueue.enqueue(
+      'reload',
+      async (signal) => {
+        this.#queuedReload = undefined
+        await perform(signal, merged)
+        return this.lastReport as ReloadReport
+      },
+    )
     const passed = check.verdict === 'passed'
-    const summary = `${release} ${summarizeCheck(check)}`
+    const summary = summarizeCheck(release, check)
     if (reload.mode.strict && !passed)
       throw new KidError(
         `the strict reload failed, but generation ${generation} is serving: ${summary}`,
@@ -418,7 +414,7 @@ export class ReloadController {
     const servingText = keepsOldKids
       ? describeServingRelease(parent)
       : await this.#rollBackSwitchover(parent, onRejection, this.#reloadAbortSignal)
-    const verdict = `${directory} ${summarizeCheck(describeCheck(check))}`
+    const verdict = summarizeCheck(directory, describeCheck(check))
     const advice = 'a strict reload deploys only a release that has passed on real traffic'
     this.#failReload(result, new KidError(`reload failed: ${verdict}; ${servingText}; ${advice}`))
   }

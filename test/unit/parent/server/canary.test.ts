@@ -135,7 +135,7 @@ test('a release that did worse is called that, in the result and in the log', as
     'the check could not tell whether its code is at fault; 12 of 40 requests failed (old release: 4 of 90)'
   const report = describeCheck(evidence)
   t.strictSame(report, { verdict: 'did worse', detail })
-  t.equal(summarizeCheck(report), `did worse than the old release: ${detail}`)
+  t.equal(summarizeCheck('/srv/2', report), `/srv/2 did worse than the old release: ${detail}`)
   for (const [durationMs, isPromoted, level, text] of [
     [0, false, 'warn', `did worse than the old release: ${detail}`],
     [500, false, 'warn', `did worse than the old release: ${detail}`],
