@@ -6,6 +6,7 @@ import { escapeInvisibleCharacters } from '../parent/kids/sanitize.js'
 import { findConfigurationFile, readDefinedNames } from './configuration-file.js'
 import { launchDaemon } from './daemon/launch.js'
 import { daemonVariable } from './daemon/reports.js'
+import { printNotice } from './notices.js'
 import { type CommandRecord, pickServerVariables } from './state/command-record.js'
 import { readServerRecords, type ServerRecord } from './state/server-record.js'
 import {
@@ -33,8 +34,9 @@ export function warnAboutPossibleUnit(name: string): void {
   if (record?.systemd === undefined || findOwningUnit(process.pid) !== undefined) return
   const { systemd } = record
   if (isUnitRemoved(systemd) || findServerUnit(record) !== undefined) return
-  const note = `the server ${name} last ran in ${systemd.unit}, and now starts outside it; if that is its unit, stop the server and type ${createStartCommand(systemd)}`
-  process.stderr.write(`preforkd: ${escapeInvisibleCharacters(note)}\n`)
+  printNotice(
+    `the server ${name} last ran in ${systemd.unit}, and now starts outside it; if that is its unit, stop the server and type ${createStartCommand(systemd)}`,
+  )
 }
 
 function findServerUnit({ systemd, command, projects }: ServerRecord): OwningUnit | undefined {
@@ -89,8 +91,9 @@ function warnAboutOldDirectory(name: string, cwd: string): void {
   const { PWD = cwd } = process.env
   if (isSameFile(PWD, cwd) || tryStat(PWD) === undefined) return
   if (!readRecords().some((each) => each.name === name && each.command?.cwd === PWD)) return
-  const note = `the server ${name} ran in ${PWD}, but this command is in ${cwd}, and starts it there; if a deploy has replaced the directory, stop the server, type cd ${PWD}, and start it again`
-  process.stderr.write(`preforkd: ${escapeInvisibleCharacters(note)}\n`)
+  printNotice(
+    `the server ${name} ran in ${PWD}, but this command is in ${cwd}, and starts it there; if a deploy has replaced the directory, stop the server, type cd ${PWD}, and start it again`,
+  )
 }
 
 /**
@@ -127,7 +130,8 @@ export function rerunCommandAsDaemon(
   const { XDG_STATE_HOME: _, ...shownVariables } = variables
   const assignments = Object.entries(shownVariables).map(([name, value]) => `${name}=${value}`)
   const line = [...assignments, 'preforkd --daemon', ...args].join(' ')
-  const note = `repeating "${line}" in ${cwd}; other variables are not saved, and come from this shell`
-  process.stderr.write(`preforkd: ${escapeInvisibleCharacters(note)}\n`)
+  printNotice(
+    `repeating "${line}" in ${cwd}; other variables are not saved, and come from this shell`,
+  )
   return launchDaemon({ argv: args, env: { ...env, ...variables, PWD: cwd }, cwd })
 }

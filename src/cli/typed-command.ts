@@ -107,16 +107,11 @@ export class TypedCommand implements CommandVariables {
     for (const name of packageVariables) {
       if (commandApp.env[name] !== undefined) process.env[name] = commandApp.env[name]
     }
-    if (
-      isDeepStrictEqual(pickFlagsAndVariables(commandApp), pickFlagsAndVariables(this.#commandApp))
-    )
-      return []
+    const isSame = (key: keyof CommandApp) =>
+      isDeepStrictEqual(commandApp[key], this.#commandApp[key])
+    if (isSame('nodeFlags') && isSame('assignedVariables')) return []
     return [
       `the flags or variables of ${typed} have changed, and a reload keeps the old ones: run preforkd ctl upgrade`,
     ]
   }
-}
-
-function pickFlagsAndVariables({ nodeFlags, assignedVariables }: CommandApp) {
-  return { flags: nodeFlags, assignments: assignedVariables }
 }

@@ -3,17 +3,12 @@
  * supervisor does the rest: it starts servers, and keeps stopped ones from restarting.
  */
 
-import {
-  firstLineOfError,
-  PreforkdError,
-  throwUsageErrorIf,
-  UsageError,
-} from '../../common/errors.js'
+import { firstLineOfError, PreforkdError, UsageError } from '../../common/errors.js'
 import type { ListChanges } from '../../features/admin/list-report.js'
 import { writeErrorLines } from '../../system/processes/journal.js'
+import { printNotice } from '../notices.js'
 import { ctlExitCodes, ignoreExitedServer, NoServerError } from './client.js'
-import { type CommandContext, printSlowStarts, runCtlCommand } from './commands.js'
-import { printWarning } from './deploy-warnings.js'
+import { assertOnlyNow, type CommandContext, printSlowStarts, runCtlCommand } from './commands.js'
 import { type FoundSupervisor, findServers, haveSameOwner } from './discovery.js'
 import { findSkippedInRollback } from './list-rollback.js'
 import { isAboutToStart, phaseByState } from './member-states.js'
@@ -35,7 +30,7 @@ interface StartResponse {
 /** Half the time after which a server reports a slow start. */
 const subscribeDelayMs = 5_000
 
-const printNotice = (text: string) => void process.stderr.write(`${text}\n`)
+const writeToStderr = (text: string) => void process.stderr.write(`${text}\n`)
 
 /**
  * Resolves to the exit code of the first server that failed. With only one server, its error is
@@ -47,8 +42,7 @@ export async function runOnTargets(
   context: ListCommandContext,
 ): Promise<number> {
   const { servers, supervisor, selectionKind } = targets
-  const [arg = 'now'] = context.args
-  throwUsageErrorIf(arg !== 'now', `the only allowed argument is now, not ${JSON.stringify(arg)}`)
+  assertOnlyNow(context.args)
   if (supervisor === undefined || selectionKind === 'server') {
     const tasks = servers.map((target) => createTask(targets, target, command))
     return runTasks(tasks, command, context)
@@ -63,7 +57,8 @@ export async function runOnTargets(
   })
   const exitCode = await runTasks(tasks, command, context)
   const hasRunningServer = servers.some(({ controlClient }) => controlClient !== undefined)
-  if (command !== 'status' && tasks.length === 0) throw noServerRunningError(supervisor)
+  if (command !== 'status' && tasks.length === 0)
+    throw new NoServerError(`no server of ${supervisor.report.file} is running`)
   return command === 'status' && !hasRunningServer ? ctlExitCodes.noServer : exitCode
 }
 
@@ -89,10 +84,6 @@ export async function runOnServerGroups(
   return exitCode
 }
 
-function noServerRunningError({ report }: FoundSupervisor): NoServerError {
-  return new NoServerError(`no server of ${report.file} is running`)
-}
-
 /** Whether a command for the whole list applies to this server. Notes one that it cannot reach. */
 function commandAppliesTo(
   { selectionKind }: CommandTargets,
@@ -103,7 +94,7 @@ function commandAppliesTo(
   if (controlClient !== undefined || error !== undefined || command === 'status') return true
   if (member?.state !== 'up') return command === 'stop' && isAboutToStart(member)
   if (selectionKind === 'list') return true
-  printNotice(`${name}: skipped, because its control socket is off or at a custom path`)
+  writeToStderr(`${name}: skipped, because its control socket is off or at a custom path`)
   return false
 }
 
@@ -133,14 +124,14 @@ async function reloadList(
   }))
   for (const target of targets.servers) {
     const { name, member } = target
-    const note = context.json ? printNotice : (text: string) => context.write(`${text}\n`)
+    const note = context.json ? writeToStderr : (text: string) => context.write(`${text}\n`)
     if (changes.removed.includes(name)) {
       const hint =
         member?.pid === undefined ? '' : ` but still running: preforkd stop ${name} stops it`
       note(`${name}: removed from ${report.file}${hint}`)
     } else if (changes.started.includes(name)) continue
     else if (member?.state === 'ended')
-      printNotice(`${name}: stays stopped: preforkd start ${name} starts it`)
+      writeToStderr(`${name}: stays stopped: preforkd start ${name} starts it`)
     else if (commandAppliesTo(targets, target, command))
       tasks.push(createTask(targets, target, command))
   }
@@ -299,7 +290,7 @@ async function waitAndReportStart(
   context.write(
     context.json ? `${JSON.stringify(answer)}\n` : `started (server ${name}, ${pidText})\n`,
   )
-  for (const warning of answer.warnings ?? []) printWarning(warning)
+  for (const warning of answer.warnings ?? []) printNotice(warning)
 }
 
 function postToSupervisor(

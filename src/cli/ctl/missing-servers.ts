@@ -2,7 +2,7 @@
 
 import { tryStat } from '../../common/directory.js'
 import type { Project } from '../../features/admin/project.js'
-import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
+import { printNotice } from '../notices.js'
 import { isOtherProject } from '../project-match.js'
 import { readServerRecords } from '../state/server-record.js'
 
@@ -29,6 +29,7 @@ export function reportMissingServers(
   if (names.length === 0) return
   const list = names.slice(0, maxNames).join(', ') + (names.length > maxNames ? ' and more' : '')
   const [subject, name] = names.length === 1 ? ['it', list] : ['one', 'NAME']
-  const note = `ran earlier, but not found now: ${list}; if ${subject} is down, type preforkd start ${name}`
-  process.stderr.write(`preforkd: ${escapeInvisibleCharacters(note)}\n`)
+  printNotice(
+    `ran earlier, but not found now: ${list}; if ${subject} is down, type preforkd start ${name}`,
+  )
 }

@@ -24,18 +24,9 @@ import {
 /** The size at which the files in the state directory are rotated. */
 const defaultMaxLogBytes = 10_000_000
 
-/** The options of a log in the state directory. */
-interface DefaultLog {
-  readonly logFile: string
-  readonly logMaxSize: number
-}
-
 /** @throws UsageError if the state directory cannot be created */
-function createDefaultLog(env: NodeJS.ProcessEnv, stateName: string): DefaultLog {
-  return {
-    logFile: join(makeLogDirectory(env), `${stateName}.log`),
-    logMaxSize: defaultMaxLogBytes,
-  }
+function defaultLogFile(env: NodeJS.ProcessEnv, stateName: string): string {
+  return join(makeLogDirectory(env), `${stateName}.log`)
 }
 
 /**
@@ -50,11 +41,11 @@ export function withDaemonLogs(
   const { logFile = '-', accessLog, given } = options
   const result = { ...options }
   if (logFile === '-') {
-    result.logFile = createDefaultLog(env, stateName).logFile
+    result.logFile = defaultLogFile(env, stateName)
     if (!given.includes('logMaxSize')) result.logMaxSize = defaultMaxLogBytes
   }
   if (accessLog === '-') {
-    result.accessLog = createDefaultLog(env, `${stateName}.access`).logFile
+    result.accessLog = defaultLogFile(env, `${stateName}.access`)
     if (!given.includes('accessLogMaxSize')) result.accessLogMaxSize = defaultMaxLogBytes
   }
   return Object.freeze(result)
@@ -92,13 +83,13 @@ export function detachWhenStarted(service: Service): void {
  * @throws UsageError
  */
 export function prepareDaemonList(file: string, env: NodeJS.ProcessEnv) {
-  const logOptions = createDefaultLog(env, createSupervisorStateName(file))
+  const logFile = defaultLogFile(env, createSupervisorStateName(file))
   sendReport({ type: 'listStarting' })
   const onStarted = (servers: readonly StartedServer[]) => {
     const report = { type: 'listStarted', failures: servers.flatMap(toFailure) } as const
-    detachFromLaunchingCommand(logOptions.logFile, report, (message) => console.error(message))
+    detachFromLaunchingCommand(logFile, report, (message) => console.error(message))
   }
-  return { logOptions, onStarted }
+  return { logOptions: { logFile, logMaxSize: defaultMaxLogBytes }, onStarted }
 }
 
 function toFailure({ name, state, lastExitCode }: StartedServer): ServerFailure[] {

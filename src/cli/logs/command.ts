@@ -5,9 +5,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import { findProjectOrDirectory } from '../../features/admin/project.js'
-import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 import { ctlExitCodes, NoServerError } from '../ctl/client.js'
 import type { ServerSelector } from '../ctl/discovery.js'
+import { printNotice } from '../notices.js'
 import { exitOnStdoutError } from '../output-errors.js'
 import { createJournalCommand } from '../state/log-destination.js'
 import { readServerRecords } from '../state/server-record.js'
@@ -38,9 +38,6 @@ interface OpenLog {
 interface EntryWithSource extends LogEntry {
   readonly source: LogSource
 }
-
-const printNotice = (text: string) =>
-  process.stderr.write(`preforkd: ${escapeInvisibleCharacters(text)}\n`)
 
 /**
  * Resolves to the exit code. With `--follow` it never does.

@@ -8,13 +8,13 @@ import { isSameFile, resolveDirectorySymlinks } from '../../common/directory.js'
 import { exitCodes, throwUsageErrorIf, UsageError } from '../../common/errors.js'
 import { throwInvalidValue } from '../../options/option-kinds.js'
 import type { Options } from '../../options/registry.js'
-import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { isAppEntry } from '../commands.js'
 import { readConfiguration } from '../configuration.js'
 import { findConfigurationFile, MultipleServersError } from '../configuration-file.js'
 import { findServers } from '../ctl/discovery.js'
 import { parseCommand, parseFlags, removeDaemonFlag } from '../flags.js'
+import { printNotice } from '../notices.js'
 import { resolveArgs } from '../resolve-args.js'
 import type { ServerFlags } from '../server-flags.js'
 import {
@@ -32,9 +32,6 @@ interface StartupFlags {
   readonly system?: boolean
   readonly unit?: string
 }
-
-const printNotice = (text: string) =>
-  void process.stderr.write(`preforkd: ${escapeInvisibleCharacters(text)}\n`)
 
 /**
  * Resolves to the exit code.

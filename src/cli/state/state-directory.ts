@@ -9,8 +9,8 @@ import { hostname, userInfo } from 'node:os'
 import { basename, dirname, isAbsolute, join } from 'node:path'
 import { tryStat } from '../../common/directory.js'
 import { UsageError } from '../../common/errors.js'
-import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 import { listOrEmpty } from '../../system/processes/proc.js'
+import { printNotice } from '../notices.js'
 
 /**
  * The format of all records. Readers ignore unknown fields. Raising this needs a migration, because
@@ -173,8 +173,7 @@ function hasUnknownVersion(record: Record<string, unknown> | undefined): boolean
 }
 
 function reportUnknownVersion(path: string, outcome: string): void {
-  const notice = `the record ${path} has a version that this release cannot read, and ${outcome}`
-  process.stderr.write(`preforkd: ${escapeInvisibleCharacters(notice)}\n`)
+  printNotice(`the record ${path} has a version that this release cannot read, and ${outcome}`)
 }
 
 function listNewestFirst(directories: readonly string[]): string[] {
