@@ -4,7 +4,7 @@ import { drawLinePlot, plotArea } from '../show/plots/line-plot.js'
 import { latencyByPercentile, percentileScale } from '../show/plots/percentiles-plot.js'
 import { drawAxes, emptyPlot, type NamedPlot, type Plot, plotWidth } from '../show/plots/plot.js'
 import { formatMicroseconds, linearScale, logScale } from '../show/plots/scales.js'
-import { renderElement } from '../show/plots/svg.js'
+import { renderElement, renderRule } from '../show/plots/svg.js'
 import { drawWakeupGrid } from '../show/plots/timeline-plot.js'
 import { LatencyHistogram } from '../statistics/histogram.js'
 import type { Observations, Outcome } from './observe.js'
@@ -83,7 +83,7 @@ function drawBurst(burst: HerdTestResult['burst']): Plot {
       y: `connections, of ${size}`,
     }),
     renderElement('g', { class: `c${colorIndex}` }, ...bars),
-    renderElement('line', { class: 'fair', x1: area.left, x2: area.right, y1: evenY, y2: evenY }),
+    renderRule('fair', area.left, area.right, evenY),
   ].join('')
   return { title, description, width: plotWidth, height: area.bottom + 44, body }
 }

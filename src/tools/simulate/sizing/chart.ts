@@ -4,20 +4,14 @@
  */
 
 import { drawLinePlot } from '../../herd/show/plots/line-plot.js'
-import { percentileScale } from '../../herd/show/plots/percentiles-plot.js'
+import { percentileScale, samplePercentiles } from '../../herd/show/plots/percentiles-plot.js'
 import { type Plot, renderSvg } from '../../herd/show/plots/plot.js'
-import {
-  formatMicroseconds,
-  formatNumber,
-  linearScale,
-  logScale,
-} from '../../herd/show/plots/scales.js'
+import { formatMicroseconds, logScale } from '../../herd/show/plots/scales.js'
 import { renderElement, renderLabel } from '../../herd/show/plots/svg.js'
 import type { ResultRow } from './table.js'
 
 /** The number of theme colors to cycle through. */
 const colorCount = 8
-const segmentsPerCurve = 90
 /** In pixels: where the curve labels start, and the approximate width of a character. */
 const labelLayout = { begin: 334, letter: 7 }
 
@@ -61,11 +55,10 @@ function drawWaitTimePlot(rows: readonly ResultRow[]): Plot {
 
 /** Returns points of [1 / (1 - p), microseconds]. */
 function toPercentilePoints(sortedValues: Float64Array): [number, number][] {
-  return Array.from({ length: sortedValues.length === 0 ? 0 : segmentsPerCurve + 1 }, (_, i) => {
-    const oneIn = sortedValues.length ** (i / segmentsPerCurve)
-    const rank = Math.max(1, Math.ceil(sortedValues.length * (1 - 1 / oneIn)))
-    return [oneIn, (sortedValues[rank - 1] as number) * 1_000]
-  })
+  return samplePercentiles(
+    sortedValues.length,
+    (rank) => (sortedValues[rank - 1] as number) * 1_000,
+  )
 }
 
 function drawKidCountPlot(rows: readonly ResultRow[]): Plot {
@@ -79,7 +72,5 @@ function drawKidCountPlot(rows: readonly ResultRow[]): Plot {
       points: result.samples.map(({ atSeconds, kidsUp }) => [atSeconds, kidsUp] as const),
     })),
     isStepChart: true,
-    createXScale: (values, ends) => linearScale(values, ends, formatNumber),
-    createYScale: (values, ends) => linearScale(values, ends, formatNumber),
   })
 }

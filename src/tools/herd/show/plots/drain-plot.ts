@@ -4,7 +4,6 @@ import { percentile } from '../../statistics/statistics.js'
 import { commonMetrics, type MeasurementGroup, summarizeMetric } from '../aggregate.js'
 import { drawLinePlot, type Series } from './line-plot.js'
 import type { Plot } from './plot.js'
-import { formatNumber, linearScale } from './scales.js'
 
 /** Draws the `burst` cells of one kid count. */
 export function drawBurstDrainPlot(cells: readonly MeasurementGroup[], title: string): Plot {
@@ -34,8 +33,6 @@ export function drawBurstDrainPlot(cells: readonly MeasurementGroup[], title: st
     series,
     isStepChart: true,
     endsAtSameHeight: true,
-    createXScale: (values, ends) => linearScale(values, ends, formatNumber),
-    createYScale: (values, ends) => linearScale(values, ends, formatNumber),
   })
 }
 

@@ -12,7 +12,7 @@ import {
   type PlotArea,
   plotWidth,
 } from './plot.js'
-import type { Scale } from './scales.js'
+import { linearScale, type Scale } from './scales.js'
 import { renderElement, renderLabel, renderPath } from './svg.js'
 import { colorClass } from './theme.js'
 
@@ -34,9 +34,9 @@ interface LinePlot {
   readonly description: string
   readonly axisTitles: AxisTitles
   readonly series: readonly Series[]
-  /** Creates the scale of an axis from all its values and its first and last pixel. */
-  readonly createXScale: (values: readonly number[], ends: readonly [number, number]) => Scale
-  readonly createYScale: (values: readonly number[], ends: readonly [number, number]) => Scale
+  /** Creates an axis's scale from its values and its first and last pixel. Linear by default. */
+  readonly createXScale?: (values: readonly number[], ends: readonly [number, number]) => Scale
+  readonly createYScale?: (values: readonly number[], ends: readonly [number, number]) => Scale
   /** Whether to draw a marker at each point. */
   readonly hasMarkers?: boolean
   /** Whether to draw a step chart, in which each value holds until the next one. */
@@ -66,6 +66,8 @@ export function drawLinePlot(plot: LinePlot): Plot {
     isStepChart = false,
     endsAtSameHeight = false,
     barOffsetPx = 0,
+    createXScale = linearScale,
+    createYScale = linearScale,
   } = plot
   const series = plot.series
     .map((each) => ({ ...each, points: each.points.filter(isDrawable) }))
@@ -75,11 +77,11 @@ export function drawLinePlot(plot: LinePlot): Plot {
     ...points,
     ...errorRanges.flat(),
   ])
-  const x = plot.createXScale(
+  const x = createXScale(
     allPoints.map(([x]) => x),
     [plotArea.left, plotArea.right],
   )
-  const y = plot.createYScale(
+  const y = createYScale(
     allPoints.map(([, y]) => y),
     [plotArea.bottom, plotArea.top],
   )

@@ -69,17 +69,23 @@ export function latencyByPercentile(
   }
   const sortedBuckets = [...buckets].sort(([a], [b]) => a - b)
   const total = sortedBuckets.reduce((sum, [, count]) => sum + count, 0)
-  if (total === 0) return []
-  const points: [number, number][] = []
   let [bucket, below] = [0, 0]
-  for (let i = 0; i <= segmentsPerCurve; i++) {
-    const oneIn = total ** (i / segmentsPerCurve)
-    const rank = Math.max(1, Math.ceil(total * (1 - 1 / oneIn)))
+  return samplePercentiles(total, (rank) => {
     while (bucket < sortedBuckets.length - 1 && below + (sortedBuckets[bucket]?.[1] ?? 0) < rank) {
       below += sortedBuckets[bucket]?.[1] ?? 0
       bucket++
     }
-    points.push([oneIn, sortedBuckets[bucket]?.[0] ?? 0])
-  }
-  return points
+    return sortedBuckets[bucket]?.[0] ?? 0
+  })
+}
+
+/** The curve of `count` sorted values. `valueAt` gets their ranks, from 1, in ascending order. */
+export function samplePercentiles(
+  count: number,
+  valueAt: (rank: number) => number,
+): [number, number][] {
+  return Array.from({ length: count === 0 ? 0 : segmentsPerCurve + 1 }, (_, i) => {
+    const oneIn = count ** (i / segmentsPerCurve)
+    return [oneIn, valueAt(Math.max(1, Math.ceil(count * (1 - 1 / oneIn))))]
+  })
 }

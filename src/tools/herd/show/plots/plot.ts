@@ -1,7 +1,7 @@
 /** What all plots share: the SVG frame, the title, the axes and label placement. */
 
 import type { Scale } from './scales.js'
-import { escapeXml, renderElement, renderLabel } from './svg.js'
+import { escapeXml, renderElement, renderLabel, renderRule } from './svg.js'
 import { standalonePlotCss } from './theme.js'
 
 /** A rendered plot. */
@@ -70,7 +70,7 @@ export function drawAxes(box: PlotArea, x: Scale, y: Scale, names: AxisTitles): 
   const parts: string[] = []
   for (const { value, label: text } of y.ticks) {
     const tickY = y.toPixel(value)
-    parts.push(renderElement('line', { class: 'grid', x1: left, x2: right, y1: tickY, y2: tickY }))
+    parts.push(renderRule('grid', left, right, tickY))
     if (text !== '') parts.push(renderLabel(left - 6, tickY + 4, text, { class: 'soft end small' }))
   }
   for (const { value, label: text } of x.ticks) {

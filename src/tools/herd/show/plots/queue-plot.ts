@@ -8,7 +8,7 @@ import type { MeasurementLine } from '../../results.js'
 import { commonMetrics, type MeasurementGroup, summarizeMetric } from '../aggregate.js'
 import { emptyPlot, type Plot, plotWidth } from './plot.js'
 import { formatNumber, linearScale } from './scales.js'
-import { renderElement, renderLabel, renderPath } from './svg.js'
+import { renderElement, renderLabel, renderPath, renderRule } from './svg.js'
 import { colorClass } from './theme.js'
 
 const rowLayout = { height: 46, plotHeight: 32, left: 122, right: 322, top: 46 }
@@ -35,10 +35,9 @@ export function drawBacklogPlot(cells: readonly MeasurementGroup[], title: strin
   const x = linearScale(
     allSamples.map(([ms]) => ms / 1.05),
     [rowLayout.left, rowLayout.right],
-    formatNumber,
   )
   const depths = allSamples.map(([, depth]) => depth)
-  const y = linearScale(depths, [0, rowLayout.plotHeight], formatNumber)
+  const y = linearScale(depths, [0, rowLayout.plotHeight])
   const top = y.ticks.at(-1)
   const grid = x.ticks.flatMap(({ value, label: text }) => [
     renderElement('line', {
@@ -54,18 +53,17 @@ export function drawBacklogPlot(cells: readonly MeasurementGroup[], title: strin
     const base = rowLayout.top + (i + 1) * rowLayout.height - 4
     const peak = Math.max(...samples.map(([, depth]) => depth))
     const height = base - rowLayout.plotHeight
-    const line = { x1: rowLayout.left, x2: rowLayout.right }
     return renderElement(
       'g',
       { class: colorClass(cell.strategy) },
       renderLabel(rowLayout.left - 8, base - 4, cell.strategy, { class: 'end' }),
       renderLabel(rowLayout.left - 8, height + 4, top?.label ?? '', { class: 'soft end small' }),
-      renderElement('line', { class: 'grid', ...line, y1: height, y2: height }),
+      renderRule('grid', rowLayout.left, rowLayout.right, height),
       renderPath(
         areaOutline(samples, x.toPixel, (depth) => base - y.toPixel(depth), base),
         { class: 'bar' },
       ),
-      renderElement('line', { class: 'axis', ...line, y1: base, y2: base }),
+      renderRule('axis', rowLayout.left, rowLayout.right, base),
       renderLabel(rowLayout.right + 8, base - 17, `max ${formatNumber(peak)}`, { class: 'small' }),
       renderLabel(rowLayout.right + 8, base - 3, describePeakRange(cell), { class: 'small soft' }),
     )

@@ -25,7 +25,7 @@ type PixelRange = readonly [from: number, to: number]
 export function linearScale(
   values: readonly number[],
   [from, to]: PixelRange,
-  format: AxisFormatter,
+  format: AxisFormatter = formatNumber,
 ): Scale {
   const max = Math.max(0, ...values.filter(Number.isFinite))
   const step = roundTickStep(max === 0 ? 1 : max)

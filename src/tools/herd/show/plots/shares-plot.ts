@@ -7,8 +7,8 @@ import { formatPercent } from '../../../../common/format.js'
 import { type MeasurementGroup, summarizeMetric } from '../aggregate.js'
 import { drawLinePlot, type Series } from './line-plot.js'
 import { emptyPlot, type Plot, plotWidth } from './plot.js'
-import { formatNumber, linearScale } from './scales.js'
-import { renderElement, renderLabel } from './svg.js'
+import { formatNumber } from './scales.js'
+import { renderElement, renderLabel, renderRule } from './svg.js'
 import { colorClass } from './theme.js'
 
 /**
@@ -63,20 +63,8 @@ export function drawConnectionSharesPlot(cells: readonly MeasurementGroup[], tit
       { class: colorClass(cell.strategy) },
       renderLabel(rowLayout.left - 8, base - 8, cell.strategy, { class: 'end' }),
       ...bars,
-      renderElement('line', {
-        class: 'axis',
-        x1: rowLayout.left,
-        x2: rowLayout.right,
-        y1: base,
-        y2: base,
-      }),
-      renderElement('line', {
-        class: 'fair',
-        x1: rowLayout.left - 2,
-        x2: rowLayout.right + 2,
-        y1: line,
-        y2: line,
-      }),
+      renderRule('axis', rowLayout.left, rowLayout.right, base),
+      renderRule('fair', rowLayout.left - 2, rowLayout.right + 2, line),
       renderLabel(rowLayout.right + 8, base - 17, `max ${formatPercent(maxShare, 3)}`, {
         class: 'small',
       }),
@@ -123,8 +111,6 @@ export function drawLorenzPlot(cells: readonly MeasurementGroup[], title: string
     axisTitles: { x: '% of the kids, the least busy first', y: '% of the connections' },
     series: series.sort((a, b) => areaUnderCurve(b) - areaUnderCurve(a)),
     endsAtSameHeight: true,
-    createXScale: (values, ends) => linearScale(values, ends, formatNumber),
-    createYScale: (values, ends) => linearScale(values, ends, formatNumber),
   })
 }
 

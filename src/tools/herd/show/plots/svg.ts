@@ -43,6 +43,11 @@ export function renderLabel(
   return renderElement('text', { x, y, ...attributes }, escapeXml(text))
 }
 
+/** A horizontal line at the height `y`. */
+export function renderRule(className: string, x1: number, x2: number, y: number): string {
+  return renderElement('line', { class: className, x1, x2, y1: y, y2: y })
+}
+
 /** Builds an SVG path through the points; an empty string if there are none. */
 export function renderPath(
   points: readonly (readonly [number, number])[],

@@ -5,7 +5,7 @@
 
 import type { TimelineLine } from '../../results.js'
 import { emptyPlot, type Plot, plotWidth } from './plot.js'
-import { renderElement, renderLabel } from './svg.js'
+import { renderElement, renderLabel, renderRule } from './svg.js'
 import { colorClass } from './theme.js'
 
 /** With more connections than this, the marks would overlap. */
@@ -73,13 +73,7 @@ export function drawWakeupGrid(grid: WakeupGrid): Plot {
   const bottom = plotTop + kids * rowHeight
   const kidRowY = (kid: number) => plotTop + (kid + 0.5) * rowHeight
   const rows = Array.from({ length: kids }, (_, kid) => {
-    const rule = renderElement('line', {
-      class: 'grid',
-      x1: plotLeft,
-      x2: plotRight,
-      y1: kidRowY(kid),
-      y2: kidRowY(kid),
-    })
+    const rule = renderRule('grid', plotLeft, plotRight, kidRowY(kid))
     const isLabeled = kid === 0 || (kid + 1) % (kids <= 8 ? 1 : 8) === 0
     return isLabeled
       ? rule +
