@@ -7,6 +7,7 @@ import { writeFileSync } from 'node:fs'
 import { isFile, isSameFile, workingDirectory } from '../../common/directory.js'
 import { exitCodes, UsageError } from '../../common/errors.js'
 import { flagName } from '../../options/option-text.js'
+import { poolSizeOptions } from '../../options/single-copy.js'
 import { formatSize, parseSize } from '../../options/sizes.js'
 import type { ReadConfiguration, SimulateRequest } from './flags.js'
 import { buildScenario, expandVariants, parseHostCount, type Variant } from './scenarios.js'
@@ -14,9 +15,6 @@ import { renderChart } from './sizing/chart.js'
 import { runScenario, type SimulationResult } from './sizing/run-scenario.js'
 import { findSmallestPool, maxKidsToTry, parseTarget } from './sizing/search.js'
 import { formatResults, type ResultRow, saturationThreshold } from './sizing/table.js'
-
-/** Options that set the pool size, and so conflict with --target. */
-const poolSizeOptions = ['kids', 'startKids', 'minSpare', 'maxSpare', 'maxKids']
 
 /**
  * Runs the simulations and prints the results. Resolves to the exit code, which is `failed` if no

@@ -4,7 +4,7 @@ import type { TcpIdleTimes } from '../../kid/runtime/loop/idle-connections.js'
 import type { KidIo, WatchControl } from '../../kid/runtime/loop/kid-io.js'
 import type { PeerState } from '../../system/descriptors.js'
 import { negatedErrno } from '../../system/errno.js'
-import type { SimulatedClient } from './client.js'
+import type { ConnectionOutcome, SimulatedClient } from './client.js'
 import { SimulatedPipe, wouldBlockResult } from './pipe.js'
 
 /**
@@ -30,8 +30,8 @@ export interface KidKernel {
   onKidWrote(kid: number): void
   /** A kid's process has exited. */
   onKidExit(kid: number): void
-  /** A kid has closed a connection without serving it. */
-  onSkipped(client: SimulatedClient): void
+  /** The outcome is `skip` if a kid has closed a connection without serving it. */
+  onConnectionEnded(client: SimulatedClient, outcome: ConnectionOutcome): void
   /** The total milliseconds that a kid has waited for a CPU. */
   cpuWaitMs(kid: number): number
   /** The total milliseconds that a kid has been idle. */
@@ -162,7 +162,7 @@ export class SimulatedKidIo implements KidIo {
     const client = this.clients.get(fd)
     if (client === undefined) return
     this.clients.delete(fd)
-    this.#kernel.onSkipped(client)
+    this.#kernel.onConnectionEnded(client, 'skip')
   }
 
   isReadable(fd: number): boolean {

@@ -140,10 +140,9 @@ export class SimulatedServer implements KidKernel, ParentKernel, ServiceHost {
     client.hasDisconnected = true
     const { acceptedConnection } = client
     if (acceptedConnection === undefined) return
-    this.scheduleEvent(acceptedConnection.kid as SimulatedKid, 0, () => {
-      acceptedConnection.onClientEnd()
-      return tickMs
-    })
+    this.scheduleCall(acceptedConnection.kid as SimulatedKid, 0, () =>
+      acceptedConnection.onClientEnd(),
+    )
   }
 
   /** The total number of connections in all backlogs. */
@@ -236,12 +235,7 @@ export class SimulatedServer implements KidKernel, ParentKernel, ServiceHost {
     const kid = this.kids.get(number)
     if (kid === undefined) return
     if (signal === 'SIGKILL') kid.killAbruptly()
-    else {
-      this.scheduleEvent(kid, 0, () => {
-        kid.quit()
-        return tickMs
-      })
-    }
+    else this.scheduleCall(kid, 0, () => kid.quit())
   }
 
   onKidReaped(number: number): void {
@@ -285,6 +279,13 @@ export class SimulatedServer implements KidKernel, ParentKernel, ServiceHost {
     else this.clock.schedule(milliseconds, deliver)
   }
 
+  scheduleCall(kid: SimulatedKid, milliseconds: number, call: () => void): void {
+    this.scheduleEvent(kid, milliseconds, () => {
+      call()
+      return tickMs
+    })
+  }
+
   queueContinuation(kid: SimulatedKid, call: () => number, isFirst: boolean): void {
     const calls = this.processes.get(kid)?.pendingContinuations
     if (isFirst) calls?.unshift(call)
@@ -316,14 +317,6 @@ export class SimulatedServer implements KidKernel, ParentKernel, ServiceHost {
     kid.detachedConnections.clear()
     this.parentProcess.unreapedKids.add(number)
     this.wakeParent()
-  }
-
-  onSkipped(client: SimulatedClient): void {
-    this.onConnectionEnded(client, 'skip')
-  }
-
-  onDetachedEnd(client: SimulatedClient): void {
-    this.onConnectionEnded(client, 'done')
   }
 
   onConnectionEnded(client: SimulatedClient, outcome: ConnectionOutcome): void {

@@ -15,7 +15,7 @@ import {
   Work,
 } from '../../kid/runtime/contract.js'
 import type { Kid as Handle } from '../../kid/runtime/handler/handler.js'
-import type { SimulatedClient, SimulatedRequest } from './client.js'
+import type { ConnectionOutcome, SimulatedClient, SimulatedRequest } from './client.js'
 import { tickMs } from './clock.js'
 import type { SimulatedKid } from './kid.js'
 
@@ -44,6 +44,8 @@ export interface ServiceHost {
   readonly environment: ServiceEnvironment
   /** Delivers an event to a kid after a delay. The event returns its CPU time. */
   scheduleEvent(kid: SimulatedKid, milliseconds: number, event: () => number): void
+  /** Like `scheduleEvent`, for a call that takes one tick of CPU time. */
+  scheduleCall(kid: SimulatedKid, milliseconds: number, call: () => void): void
   /**
    * Queues a continuation that runs before the kid's other events. `isFirst` puts it ahead of other
    * continuations too.
@@ -52,8 +54,7 @@ export interface ServiceHost {
   /** Blocks the kid's current call for this long, without using a CPU. */
   blockFor(kid: SimulatedKid, milliseconds: number): void
   connect(listener: number, requests: SimulatedRequest[]): void
-  /** A detached connection has ended. */
-  onDetachedEnd(client: SimulatedClient): void
+  onConnectionEnded(client: SimulatedClient, outcome: ConnectionOutcome): void
 }
 
 export class SimulatedService {
@@ -77,10 +78,7 @@ export class SimulatedService {
   drain(kid: SimulatedKid): void {
     this.unpark(kid)
     if (kid.connections.size === 0) return
-    this.host.scheduleEvent(kid, idleAfterMs, () => {
-      this.drain(kid)
-      return tickMs
-    })
+    this.host.scheduleCall(kid, idleAfterMs, () => this.drain(kid))
   }
 
   unpark(kid: SimulatedKid, maxConnections = never): void {
@@ -180,7 +178,7 @@ export class SimulatedConnection implements ServedConnection {
     this.closedWhileBusy = this.#activeRequests > 0
     this.endedAt = host.now
     this.kid.io.clients.delete(this.#fd)
-    if (this.kid.detachedConnections.delete(this)) host.onDetachedEnd(peer)
+    if (this.kid.detachedConnections.delete(this)) host.onConnectionEnded(peer, 'done')
     this.#events?.closed()
     const [next, ...others] = peer.hasDisconnected
       ? []
@@ -227,13 +225,12 @@ export class SimulatedConnection implements ServedConnection {
     )
     // All simulated requests are GET requests.
     Object.assign(work, { isSafe: true })
-    host.scheduleEvent(this.kid, request.delayMs, () => {
+    host.scheduleCall(this.kid, request.delayMs, () => {
       this.bytesRead++
-      if (this.destroyed) return tickMs
+      if (this.destroyed) return
       this.#work = work
       this.#slot.checkClient(work, host.now)
       this.#slot.acquire(work)
-      return tickMs
     })
   }
 
@@ -245,10 +242,7 @@ export class SimulatedConnection implements ServedConnection {
     if (hasSlot) this.destroy()
     else {
       // Allow a moment for the response to be flushed.
-      service.host.scheduleEvent(this.kid, 1, () => {
-        this.destroy()
-        return tickMs
-      })
+      service.host.scheduleCall(this.kid, 1, () => this.destroy())
     }
     return true
   }
@@ -346,9 +340,6 @@ export class SimulatedConnection implements ServedConnection {
     this.kid.detachedConnections.add(this)
     this.#handle.detach(this.socket, { status: () => this.client, terminate: () => this.destroy() })
     const remainingMs = this.kid.isLeaving ? 0 : (request.detachedForMs ?? 0)
-    this.#service.host.scheduleEvent(this.kid, remainingMs, () => {
-      this.destroy()
-      return tickMs
-    })
+    this.#service.host.scheduleCall(this.kid, remainingMs, () => this.destroy())
   }
 }

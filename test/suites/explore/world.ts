@@ -295,6 +295,5 @@ export class World implements KidKernel, ParentKernel, Protocol {
   wakeParent(): void {}
   wakeParentAt(): void {}
   onConnectionEnded(): void {}
-  onSkipped(): void {}
   onKidExit(): void {}
 }
