@@ -1,11 +1,10 @@
 /** Prints what the kids have left unfinished in a stop or a reload, and what they may yet cut. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { PreforkdError } from '../../common/errors.js'
 import { pluralize } from '../../common/format.js'
 import type { DrainCut, DrainingKid, DrainReport } from '../../features/admin/report/drain-cuts.js'
 import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
-import type { ControlClient } from './client.js'
+import { type ControlClient, ignoreFailedRequest } from './client.js'
 
 const pollIntervalMs = 100
 /** Old kids may drain for minutes, which a deploy must not wait for. Most need a moment. */
@@ -30,11 +29,7 @@ export class RunningRequestsNotice {
 
   /** Never rejects for the server's sake, because the reload request reports that. */
   async poll(control: ControlClient): Promise<void> {
-    try {
-      this.print((await control.get<DrainReport>(`/drains?since=${Date.now()}`)).draining)
-    } catch (error) {
-      if (!(error instanceof PreforkdError)) throw error
-    }
+    this.print((await fetchDrains(control, Date.now()))?.draining ?? [])
   }
 
   print(draining: readonly DrainingKid[]): void {
@@ -79,26 +74,28 @@ export async function printDrainCutsAfterReload(
   write: (text: string) => void,
 ): Promise<void> {
   const startedAt = performance.now()
-  try {
-    for (;;) {
-      const { cuts, draining } = await control.get<DrainReport>(`/drains?since=${since}`)
-      notice.print(draining)
-      const waitedMs = performance.now() - startedAt
-      const isAwaited = draining.some(
-        ({ leftMs }) =>
-          waitedMs < shortDrainWaitMs + pollIntervalMs || waitedMs + leftMs < maxDrainWaitMs,
-      )
-      if (!isAwaited) {
-        if (cuts.length > 0) write(formatDrainCuts(cuts))
-        if (draining.length > 0) process.stderr.write(formatDrainingHint(draining.length))
-        return
-      }
-      await sleep(pollIntervalMs)
-    }
-  } catch (error) {
+  for (;;) {
+    const report = await fetchDrains(control, since)
     // The reload has succeeded, even if its drains cannot be read.
-    if (!(error instanceof PreforkdError)) throw error
+    if (report === undefined) return
+    const { cuts, draining } = report
+    notice.print(draining)
+    const waitedMs = performance.now() - startedAt
+    const isAwaited = draining.some(
+      ({ leftMs }) =>
+        waitedMs < shortDrainWaitMs + pollIntervalMs || waitedMs + leftMs < maxDrainWaitMs,
+    )
+    if (!isAwaited) {
+      if (cuts.length > 0) write(formatDrainCuts(cuts))
+      if (draining.length > 0) process.stderr.write(formatDrainingHint(draining.length))
+      return
+    }
+    await sleep(pollIntervalMs)
   }
+}
+
+function fetchDrains(control: ControlClient, since: number): Promise<DrainReport | undefined> {
+  return control.get<DrainReport>(`/drains?since=${since}`).catch(ignoreFailedRequest)
 }
 
 function formatDrainingHint(count: number): string {
