@@ -39,11 +39,8 @@ function currentDirectory(): string | undefined {
 function findLogicalPath(directory: string): string {
   const args = process.argv.slice(1).map((arg) => arg.replace(/^--[\w-]+=/, ''))
   const names = [process.env.PWD ?? '', ...args.flatMap(listPathAndAncestors)]
-  const stats = tryStat(directory)
-  const isAlias = (name: string) => {
-    const otherStats = name.startsWith('/') && name !== directory ? tryStat(name) : undefined
-    return otherStats !== undefined && otherStats.ino === stats?.ino && otherStats.dev === stats.dev
-  }
+  const isAlias = (name: string) =>
+    name.startsWith('/') && name !== directory && isSameFile(name, directory)
   return names.find(isAlias) ?? directory
 }
 

@@ -39,9 +39,10 @@ export class KidUnderTest {
   /** The kid's replies to orders, by sequence number. */
   readonly repliesBySeq = new Map<number, OrderReply>()
   readonly endedConnections = new EndedConnections()
+  /** The last lines of the kid's stdout and stderr. Complete only after `dispose`. */
+  readonly recentOutput: string[] = []
   readonly #process: KidProcess
   readonly #checker: ProtocolChecker
-  readonly #recentOutputLines: string[] = []
   readonly #watchers = new Set<() => void>()
   #statusLines: string[] = []
   #protocolViolation: string | undefined
@@ -74,8 +75,8 @@ export class KidUnderTest {
           this.notifyWatchers()
         },
         onOutputLine: ({ text }) => {
-          this.#recentOutputLines.push(text)
-          if (this.#recentOutputLines.length > maxLinesShown) this.#recentOutputLines.shift()
+          this.recentOutput.push(text)
+          if (this.recentOutput.length > maxLinesShown) this.recentOutput.shift()
         },
       },
     )
@@ -111,11 +112,6 @@ export class KidUnderTest {
 
   get hasAnnouncedLeaving(): boolean {
     return this.#checker.kid.announcedLeaving
-  }
-
-  /** The last lines of the kid's stdout and stderr. Complete only after `dispose`. */
-  get recentOutput(): readonly string[] {
-    return this.#recentOutputLines
   }
 
   /**

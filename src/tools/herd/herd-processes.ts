@@ -7,11 +7,11 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { KidError } from '../../common/errors.js'
 import { distFilePath } from '../../common/package.js'
 import { close, openPipe, setNonBlocking } from '../../system/descriptors.js'
-import { readProcessStat } from '../../system/processes/stat.js'
 import { LabProcess } from './lab/lab-process.js'
 import { createCounters } from './lab/shared-counters.js'
 import { type StrategyName, strategyByName } from './strategies.js'
 import { listenOnLoopback, queueDepth, reservePort } from './system/loopback.js'
+import { processStartTime } from './watch/sample.js'
 
 /** How long a herd may take to become ready, and to exit. */
 const herdTimeoutMs = 30_000
@@ -215,13 +215,9 @@ export class Herd {
     // If a server had to be killed, its kids exit on their parent-death signal or when their IPC
     // channel closes.
     const deadline = performance.now() + herdTimeoutMs
+    const isRunning = (pid: number) => processStartTime(pid) !== undefined
     while (this.kidPids.some(isRunning) && performance.now() < deadline) await pause(pollIntervalMs)
     for (const fd of [...this.#childFds.splice(0), ...this.#listenerFds.splice(0)]) close(fd)
     this.#memory.close()
   }
-}
-
-/** Whether the process exists and is not a zombie. */
-function isRunning(pid: number): boolean {
-  return !['Z', 'X', undefined].includes(readProcessStat(pid)?.state)
 }

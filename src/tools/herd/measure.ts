@@ -19,6 +19,7 @@ import { downsample, type QueueSample } from './queue-samples.js'
 import type { MeasurementLine, PerConnection } from './results.js'
 import { maxOtherProcessesCpuShare } from './show/noisy-machine.js'
 import { measureFairness } from './statistics/fairness.js'
+import { roundTo } from './statistics/statistics.js'
 import { type StrategyName, strategyByName } from './strategies.js'
 
 /** The parameters of one measurement. */
@@ -249,9 +250,4 @@ export function collectWarnings(stats: {
   if (stats.shape !== 'sweep' && total > 0 && total < 20 * accepted.length)
     warnings.push('Fewer than 20 connections per kid: their distribution is not meaningful.')
   return warnings
-}
-
-function roundTo(value: number, digits: number): number {
-  const scale = 10 ** digits
-  return Number.isFinite(value) ? Math.round(value * scale) / scale : 0
 }

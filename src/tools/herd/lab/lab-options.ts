@@ -23,16 +23,8 @@ export interface LabFlags {
   readonly quick?: boolean | undefined
 }
 
-interface FlagDefaults {
-  readonly strategies: string
-  readonly shapes: string
-  readonly kids: string
-  readonly rounds: string
-  readonly seconds: string
-}
-
 /** The default flag values. */
-export const labDefaults: FlagDefaults & { readonly clients: string; readonly rate: string } = {
+export const labDefaults = {
   strategies: strategyNames.join(','),
   shapes: shapeNames.join(','),
   kids: '8',
@@ -43,7 +35,7 @@ export const labDefaults: FlagDefaults & { readonly clients: string; readonly ra
 }
 
 /** The defaults with --quick, chosen so that a run ends within a minute. */
-export const quickDefaults: FlagDefaults = {
+export const quickDefaults = {
   strategies: 'accept,epoll,preforkd,cluster-rr,cluster-none',
   shapes: 'sweep',
   kids: '8',

@@ -4,7 +4,7 @@
  */
 
 import type { BurstDrainStats } from '../results.js'
-import { percentile } from './statistics.js'
+import { percentile, roundTo } from './statistics.js'
 
 /** Collects the reply times of bursts of one size. The size is 0 for a load without bursts. */
 export class BurstRecorder {
@@ -33,20 +33,16 @@ export class BurstRecorder {
     const lastReplyTimes = completeBursts.map((replies) => Math.max(...replies))
     const curve = Array.from({ length: this.#burstSize }, (_, i) => {
       const times = completeBursts.map((replies) => replies[i] as number)
-      return [roundMs(percentile(times, 0.5)), i + 1] as const
+      return [roundTo(percentile(times, 0.5), 3), i + 1] as const
     })
     return {
       bursts: completeBursts.length,
       lastReplyMs: {
-        p50: roundMs(percentile(lastReplyTimes, 0.5)),
-        p90: roundMs(percentile(lastReplyTimes, 0.9)),
-        max: roundMs(Math.max(...lastReplyTimes)),
+        p50: roundTo(percentile(lastReplyTimes, 0.5), 3),
+        p90: roundTo(percentile(lastReplyTimes, 0.9), 3),
+        max: roundTo(Math.max(...lastReplyTimes), 3),
       },
       curve,
     }
   }
-}
-
-function roundMs(milliseconds: number): number {
-  return Math.round(milliseconds * 1000) / 1000
 }

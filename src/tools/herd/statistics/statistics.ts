@@ -27,3 +27,9 @@ export function summarize(values: readonly number[]): Summary {
     max: Math.max(...values),
   }
 }
+
+/** Rounds to `digits` decimals. A value that is not finite becomes 0, because JSON lacks it. */
+export function roundTo(value: number, digits: number): number {
+  const scale = 10 ** digits
+  return Number.isFinite(value) ? Math.round(value * scale) / scale : 0
+}
