@@ -287,8 +287,7 @@ export class ReloadController {
     const release = releases.releaseOf(state.generations.current)
     // Restore the current release if possible, because a reload would follow the symlink to the one
     // that just failed.
-    if (!isRestorable(release) || this.changeQueue.isPending('reload'))
-      await this.requestReloadWithChanges(new Map(), { canary: 'off' })
+    if (!isRestorable(release)) await this.requestReloadWithChanges(new Map(), { canary: 'off' })
     else
       await this.changeQueue.enqueue('rollback', (signal) => this.#restoreRelease(release, signal))
   }
@@ -565,7 +564,8 @@ function describeServingRelease(parent: Parent | undefined, isBroken = false): s
   if (parent === undefined) return 'the server has stopped'
   const { kids, generations, settings, pool } = parent.state
   if (!pool.hasEverBeenUp) return 'no kid has been up yet'
-  if (parent.state.phase === 'parked')
+  // The parent may not have handled the event `park` yet.
+  if (parent.state.phase === 'parked' || (isBroken && mustWaitForChange(parent)))
     return 'no kid is serving, and clients wait for the next reload'
   // An on-demand pool may be empty, and starts a kid for the next client.
   const isEmpty = ![...kids.values()].some(({ stage }) => stage === 'up')

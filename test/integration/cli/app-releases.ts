@@ -61,6 +61,7 @@ export async function startSite(t: Test, code: string, flags: readonly string[])
     run,
     port,
     other,
+    control,
     deploy,
     ask,
     startCommand,

@@ -141,6 +141,7 @@ test('one copy: --watch waits for the next change after a failed start', async (
     account.write('server.js', `console.log('started'); mistake${times}()`)
     await run.logged(/^parked: /, times)
   }
+  t.match((await run.logged(/^reload failed: /, 2)).msg, 'clients wait for the next reload')
   // A retry would come after 1 s.
   await letTimePass(1_500)
   t.equal(run.lines(/^started$/).length, 2)

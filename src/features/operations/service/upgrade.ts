@@ -135,17 +135,21 @@ export class Upgrade {
         { event: 'upgrade.failed' },
         `upgrade failed: ${firstLineOfError(error)}${suffix}`,
       )
-      // Leave the restart to an upgrade that follows: queued behind it, it would displace it.
-      const { isUpgradeNext } = server.reloads.changeQueue
-      if (this.#hasDrainedKids && !isStopping(server.state) && !isUpgradeNext) {
-        this.#hasDrainedKids = false
-        void server.reloads.restartKids().catch(() => {})
-      }
+      // A queued reload or rollback starts kids itself, unless it is refused.
+      server.reloads.changeQueue.runAfterQueuedReloads(() => this.#restartDrainedKids())
       throw error
     } finally {
       server.parent?.dispatch({ type: 'upgrading', on: false })
       this.#newParent = undefined
     }
+  }
+
+  #restartDrainedKids(): void {
+    const { reloads, parent, state } = this.#server
+    // Leave the restart to an upgrade that follows: queued behind it, it would displace it.
+    if (!this.#hasDrainedKids || isStopping(state) || reloads.changeQueue.isUpgradeNext) return
+    this.#hasDrainedKids = false
+    if (parent?.state.phase === 'parked') void reloads.restartKids().catch(() => {})
   }
 
   async #handOverToNewParent(

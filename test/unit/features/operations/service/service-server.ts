@@ -29,6 +29,7 @@ export class ServiceServer extends ScriptedServer {
   readonly reloads = {
     changeQueue: {
       isPending: (kind: string) => this.pending.has(kind),
+      runAfterQueuedReloads: (action: () => void) => action(),
       enqueue: (_kind: string, run: (signal: AbortSignal) => Promise<void>) => {
         const turn = Promise.all([this.results.queue, this.#lastChange.catch(() => {})])
         this.#lastChange = turn.then(() => run(this.signal))
@@ -58,7 +59,10 @@ export class ServiceServer extends ScriptedServer {
   reopenLog = () => this.record('reopenLog')
   resize = (by: number) => this.record('resize', by)
   park = () => this.record('park')
-  parkAndWait = () => this.record('parkAndWait')
+  parkAndWait = () => {
+    this.scenario.dispatch({ type: 'park' })
+    return this.record('parkAndWait')
+  }
   promote = () => this.record('promote')
   readReleaseEnvironment = () => process.env
   rollback = () => this.record('rollback')
