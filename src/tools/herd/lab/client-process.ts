@@ -33,7 +33,7 @@ export class ClientProcess {
    * Generates one load at a time.
    * @throws LoadClientError on exit or timeout, or the signal's abort reason
    */
-  async generateLoad(load: LabLoad, signal = neverAborted): Promise<LabLoadResult> {
+  async generateLoad(load: LabLoad, signal: AbortSignal = neverAborted): Promise<LabLoadResult> {
     signal.throwIfAborted()
     const finishedController = new AbortController()
     const combinedSignal = AbortSignal.any([signal, finishedController.signal])
