@@ -94,7 +94,7 @@ function classifyClose(
   const hasOtherPort = [...(kid.servedListeners ?? [])].some(
     (other) => opened.port === undefined || getListener(state, other).opened?.port !== opened.port,
   )
-  return isRecent && (hasOtherPort || kid.unit !== undefined) ? 'free' : 'close'
+  return isRecent && isNew && (hasOtherPort || kid.unit !== undefined) ? 'free' : 'close'
 }
 
 /** Handles an app that needs this listener's port for another address. */

@@ -239,6 +239,7 @@ test('app listeners: a port is freed at once only if its server was a probe', as
     ['starting kid', 60_000, undefined, true],
     ['replacement', 0, undefined, false],
     ['replacement', 1_000, undefined, false],
+    ['replacement that is up', 0, 81, false],
     ['running kid', 999, 81, true],
     ['running kid', 1_000, 81, false],
     ['running kid', 0, undefined, false],
@@ -260,7 +261,11 @@ test('app listeners: a port is freed at once only if its server was a probe', as
     if (who === 'starting kid') replaceKid()
     open(0, 80)
     if (otherPort !== undefined) open(1, otherPort)
-    if (who === 'replacement') replaceKid()
+    if (who.startsWith('replacement')) replaceKid()
+    if (who === 'replacement that is up') {
+      listenAt(scenario, kid, [1])
+      scenario.receiveLine(kid, 'idle 1')
+    }
     scenario.advance(ageMs)
     listenAt(scenario, kid, [0])
     scenario.dispatch({ type: 'listeningChanged', kid, listener: 0, on: false })
