@@ -136,7 +136,10 @@ export class Upgrade {
         `upgrade failed: ${firstLineOfError(error)}${suffix}`,
       )
       // A queued reload or rollback starts kids itself, unless it is refused.
-      server.reloads.changeQueue.runAfterQueuedReloads(() => this.#restartDrainedKids())
+      if (this.#hasDrainedKids) {
+        this.#hasDrainedKids = false
+        server.reloads.changeQueue.runAfterQueuedReloads(() => this.#restartDrainedKids())
+      }
       throw error
     } finally {
       server.parent?.dispatch({ type: 'upgrading', on: false })
@@ -146,10 +149,10 @@ export class Upgrade {
 
   #restartDrainedKids(): void {
     const { reloads, parent, state } = this.#server
+    if (parent?.state.phase !== 'parked' || isStopping(state)) return
     // Leave the restart to an upgrade that follows: queued behind it, it would displace it.
-    if (!this.#hasDrainedKids || isStopping(state) || reloads.changeQueue.isUpgradeNext) return
-    this.#hasDrainedKids = false
-    if (parent?.state.phase === 'parked') void reloads.restartKids().catch(() => {})
+    if (reloads.changeQueue.isUpgradeNext) this.#hasDrainedKids = true
+    else void reloads.restartKids().catch(() => {})
   }
 
   async #handOverToNewParent(
