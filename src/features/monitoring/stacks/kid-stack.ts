@@ -91,6 +91,6 @@ function explainMissingHandler(pid: number | undefined): string {
   return (
     explainUnsupportedNode() ??
     (pid === undefined ? undefined : explainUnmetRequirements(requirements, probeHost(pid))) ??
-    'the kid is starting or exiting, or could not set up its signal handler'
+    'the kid is starting or exiting, or could not set up its signal handler, as under a low ulimit -f'
   )
 }

@@ -223,10 +223,11 @@ export class Scoreboard implements ParentFeature {
   }
 }
 
-/** Gives up stacks, rather than the scoreboard, unless `ulimit -f` has room for 256 workers. */
+/** Leaves room for a stack only if `ulimit -f` allows that for 256 workers. Stacks need /proc. */
 function choosePartSize(): number {
-  const limit = Number(/^Max file size\s+(\d+)/m.exec(readSmallProcFile('/proc/self/limits'))?.[1])
-  return limit < 256 * scoreboardFileSize ? smallScoreboardFileSize : scoreboardFileSize
+  const limit = /^Max file size\s+(\w+)/m.exec(readSmallProcFile('/proc/self/limits'))?.[1]
+  const hasRoom = limit === 'unlimited' || Number(limit) >= 256 * scoreboardFileSize
+  return hasRoom ? scoreboardFileSize : smallScoreboardFileSize
 }
 
 function createEntryFile(size: number): EntryFile | undefined {
