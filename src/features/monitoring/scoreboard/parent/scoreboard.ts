@@ -18,8 +18,7 @@ import type { ServerView } from '../../../../parent/server/server-view.js'
 import { hasNoSlotLimit } from '../../../../protocol/kid-settings.js'
 import { monotonicOffsetMs } from '../../../../system/event-loop.js'
 import { hasFacility } from '../../../../system/facilities.js'
-import { openSharedMemory } from '../../../../system/files/shared-memory.js'
-import { readSmallProcFile } from '../../../../system/processes/proc.js'
+import { openSharedMemory, readFileSizeLimit } from '../../../../system/files/shared-memory.js'
 import {
   type ConnectionRecord,
   connectionRecordBytes,
@@ -225,8 +224,7 @@ export class Scoreboard implements ParentFeature {
 
 /** Leaves room for a stack only if `ulimit -f` allows that for 256 workers. Stacks need /proc. */
 function choosePartSize(): number {
-  const limit = /^Max file size\s+(\w+)/m.exec(readSmallProcFile('/proc/self/limits'))?.[1]
-  const hasRoom = limit === 'unlimited' || Number(limit) >= 256 * scoreboardFileSize
+  const hasRoom = (readFileSizeLimit() ?? 0) >= 256 * scoreboardFileSize
   return hasRoom ? scoreboardFileSize : smallScoreboardFileSize
 }
 
