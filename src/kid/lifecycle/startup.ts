@@ -121,12 +121,7 @@ async function startServing(kid: KidProcess): Promise<void> {
   kid.isUp = true
   service.onKidUp?.()
   releaseFreeMemory()
-  const capabilities = {
-    next: startupInfo.features.has('next'),
-    clients: startupInfo.features.has('clients'),
-    pings: startupInfo.features.has('pings'),
-    more: startupInfo.isUnbounded,
-  }
+  const capabilities = { next: true, clients: true, pings: true, more: startupInfo.isUnbounded }
   kid.sendStatus({ type: 'idle', slots: startupInfo.settings.slots, ...capabilities })
 }
 

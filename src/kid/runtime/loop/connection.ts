@@ -51,10 +51,6 @@ export interface ConnectionOwner {
   readonly settings: KidStartupInfo['settings']
   readonly queueDelay: QueueDelay
   readonly parking: ParkedConnections
-  /** Whether the parent supports parking. If not, each connection holds its slot until it ends. */
-  readonly supportsParking: boolean
-  /** Whether the parent supports the statuses `cut` and `skip`. */
-  readonly supportsEndReasons: boolean
   /** All connections that are not detached, plus completed ones whose sockets are still open. */
   readonly openConnections: ArraySet<Connection>
   /** Called whenever `openConnections` becomes empty. */
@@ -157,8 +153,8 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   // Called by the protocol.
 
   acquire(work: Work): void {
-    const { supportsParking, loop } = this.#owner
-    if (!this.isOpen || !supportsParking) {
+    const { loop } = this.#owner
+    if (!this.isOpen) {
       work.begin()
       return
     }
@@ -201,10 +197,10 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   }
 
   release(work?: Work): void {
-    const { supportsParking, loop, parking } = this.#owner
+    const { loop, parking } = this.#owner
     const state = work === undefined ? 'runs' : work.state
     if (work === undefined) {
-      if (!this.#isInitialWork || !supportsParking) return
+      if (!this.#isInitialWork) return
       this.#isInitialWork = false
     } else work.state = 'over'
     this.#timeouts?.onWorkEnd(work)
@@ -333,8 +329,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
       return
     }
     this.#leaveOpenPhase('complete')
-    const outcome = this.#owner.supportsEndReasons ? this.#endStatus : 'done'
-    this.#owner.loop.dispatch({ type: 'over', connection: this, outcome })
+    this.#owner.loop.dispatch({ type: 'over', connection: this, outcome: this.#endStatus })
   }
 
   closed(): void {

@@ -5,14 +5,13 @@ import { appSettings, repeat, type TestConnection, TestKid } from './test-kid.js
 
 const detached = { status: () => '', terminate: () => {} }
 
-test('kid connection: its end is reported once, as `cut` only if the parent supports that', async (t) => {
+test('kid connection: its end is reported once, as `done` or as `cut`', async (t) => {
   const table = [
-    [{}, false, 'done 1 1'],
-    [{}, true, 'cut 1 1'],
-    [{ features: [] }, true, 'done 1 1'],
+    [false, 'done 1 1'],
+    [true, 'cut 1 1'],
   ] as const
-  for (const [options, isCut, line] of table) {
-    const kid = new TestKid(options)
+  for (const [isCut, line] of table) {
+    const kid = new TestKid()
     const { slot, events } = kid.accept()
     if (isCut) slot.markCut()
     repeat(2, () => events.complete())
@@ -65,13 +64,7 @@ test('slot: parking is reported at once if clients wait, unless a first request 
   }
 })
 
-test('slot: a request needs none if the parent lacks parking, or the connection is detached', async (t) => {
-  const oldKid = new TestKid({ features: [] })
-  const connection = oldKid.accept()
-  connection.slot.release()
-  connection.slot.release(connection.request('first'))
-  t.strictSame([oldKid.log, oldKid.takeAfter()], [['first'], ''])
-
+test('slot: a request needs none if the connection is detached', async (t) => {
   const kid = new TestKid()
   const stream = kid.accept()
   stream.handle.detach(stream.socket, detached)

@@ -40,10 +40,6 @@ test('reportClients: lists the known clients that hold a slot, up to the limit',
   t.equal(kid.take('client'), `client 4 ${working.fd}`)
   repeat(MAX_REPORTED_CONNECTIONS, () => Object.assign(kid.accept(), { client: 'another' }))
   t.equal(kid.connections.reportClients(), MAX_REPORTED_CONNECTIONS)
-
-  const oldKid = new TestKid({ features: [] })
-  oldKid.accept().client = 'known'
-  t.strictSame([oldKid.connections.reportClients(), oldKid.take()], [0, ''])
 })
 
 test('adopted connection: is prepared before it starts, and begins parked', async (t) => {

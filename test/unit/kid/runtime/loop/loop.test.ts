@@ -53,7 +53,6 @@ t.test('blocking kid: does not forget an order that arrives at the end of its tu
   const inheritance = {
     number: 1,
     listeners: [],
-    features: new Set(),
     commandFd: commands.readFd,
     statusFd: statuses.writeFd,
     settings: { skipGone: 'off', serves: { kind: 'handler' }, blocking: 'on', slots: 1 },

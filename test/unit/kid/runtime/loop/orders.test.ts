@@ -83,7 +83,6 @@ test('skipGone: closes a connection unserved only if its client cannot be waitin
     ['a reset in plain TCP', { serves: tcp }, 'gone', true],
     ['a half-close in an app', appSettings, 'ended', false],
     ['the option is off', { skipGone: 'off' }, 'gone', false],
-    ['the parent does not know skip', { features: [] }, 'gone', false],
   ]
   for (const [title, options, state, isSkipped] of table) {
     const kid = new TestKid({ skipGone: 'on', ...options })

@@ -17,7 +17,6 @@ test('kid loop: if the app throws in one request, the other waiting requests sti
   const inheritance = {
     number: 1,
     listeners: [],
-    features: new Set(),
     settings: { skipGone: 'off', serves: { kind: 'handler' }, slots: 8 },
   }
   const loop = new Loop(

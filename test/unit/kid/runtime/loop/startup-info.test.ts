@@ -44,7 +44,6 @@ test('takeStartupInfo: reads the variables of the protocol, and removes them', a
     generation: 3,
     commandFd: pipe.readFd,
     statusFd: pipe.writeFd,
-    features: new Set(['parking', 'more']),
     listeners: [
       { number: 0, name: '[::1]:80', fd: listener.fd, address: `127.0.0.1:${portOf(listener)}` },
     ],

@@ -16,13 +16,11 @@ import type { KidHandleDependencies } from '../../../../../src/kid/runtime/loop/
 import { Loop } from '../../../../../src/kid/runtime/loop/loop.js'
 import type { KidStartupInfo } from '../../../../../src/kid/runtime/loop/startup-info.js'
 import type { KidSettings } from '../../../../../src/protocol/kid-settings.js'
-import { PROTOCOL_FEATURES } from '../../../../../src/protocol/limits.js'
 import { type FakeClient, FakeWorld } from './fake-world.js'
 
 export type TestKidOptions = {
   [Name in keyof KidSettings]?: KidSettings[Name] | undefined
 } & {
-  readonly features?: readonly string[]
   readonly isUnbounded?: boolean
   readonly maxDescriptors?: number
 }
@@ -123,12 +121,7 @@ export class TestKid {
   #lastSeq = 0
 
   constructor(options: TestKidOptions = {}) {
-    const {
-      features = PROTOCOL_FEATURES,
-      isUnbounded = false,
-      maxDescriptors,
-      ...settings
-    } = options
+    const { isUnbounded = false, maxDescriptors, ...settings } = options
     const { io: world } = this
     if (maxDescriptors !== undefined) world.maxDescriptors = maxDescriptors
     const listeners = Object.entries(listenerNumbers).map(([name, number]) => {
@@ -140,7 +133,6 @@ export class TestKid {
       generation: 3,
       commandFd: 10,
       statusFd: 11,
-      features: new Set(features),
       listeners,
       isUnbounded,
       settings: { ...defaultSettings, ...settings } as KidSettings,

@@ -33,14 +33,13 @@ function createKid(shedAfter?: number) {
     clearTimeout: timers.delete.bind(timers),
   } as unknown as KidIo
   const settings = { serves: { kind: 'handler' }, slots: 1, lateAfter: 5, shedAfter }
-  const inheritance = { number: 1, listeners: [{ fd: 3 }], features: new Set(), settings }
+  const inheritance = { number: 1, listeners: [{ fd: 3 }], settings }
   const loop = new Loop(world, inheritance as unknown as KidStartupInfo, {} as CommandHandlers)
   const owner = {
     loop,
     io: world,
     openConnections: [],
     settings,
-    supportsParking: true,
     parking: { checkLimit: noop },
   }
   const events: string[] = []
