@@ -185,21 +185,17 @@ export abstract class AcceptLoop extends ActionsHost {
   #runStepsUntilIdle(event: Event, now: number): void {
     this.#isPerformingEffects = true
     try {
-      this.beforeStep(event, now)
-      for (const effect of this.step(this.state, event, now)) this.actions.performEffect(effect)
-      for (
-        let nextEvent = this.#queuedEvents.shift();
-        nextEvent !== undefined;
-        nextEvent = this.#queuedEvents.shift()
-      ) {
-        const later = this.io.now()
-        this.beforeStep(nextEvent, later)
-        for (const effect of this.step(this.state, nextEvent, later))
-          this.actions.performEffect(effect)
-      }
+      this.#runStep(event, now)
+      while (this.#queuedEvents.length > 0)
+        this.#runStep(this.#queuedEvents.shift() as Event, this.io.now())
     } finally {
       this.#isPerformingEffects = false
     }
     if (this.state.phase === 'stopped' && !this.#hasEnded) this.end()
+  }
+
+  #runStep(event: Event, now: number): void {
+    this.beforeStep(event, now)
+    for (const effect of this.step(this.state, event, now)) this.actions.performEffect(effect)
   }
 }
