@@ -222,22 +222,16 @@ function resolveExecutable(file: string, args: readonly string[], cwd: string): 
     ? findPackageBin(name, isBareName ? cwd : dirname(dirname(dirname(path))))
     : undefined
   const pnpCommand = isCommand && command === undefined ? findPnpBin(name, cwd) : undefined
-  if (pnpCommand !== undefined) {
-    if (!isNodeScript(pnpCommand)) return notNodeMessage(file)
-    return withPnpFlags(
-      { path: pnpCommand, args, nodeArgs: [], env: {}, lifecycleScripts: [] },
-      cwd,
-    )
-  }
+  const toApp = (script: string): NodeApp | string =>
+    isNodeScript(script)
+      ? { path: script, args, nodeArgs: [], env: {}, lifecycleScripts: [] }
+      : notNodeMessage(file)
+  if (pnpCommand !== undefined) return withPnpFlags(toApp(pnpCommand), cwd)
   if (command === undefined && isBareName && extname(file) === '' && !existsSync(path)) {
     const globalCommand = findInPath(name)
-    if (globalCommand === undefined) return `${file} is not installed in ${cwd}`
-    if (!isNodeScript(globalCommand)) return notNodeMessage(file)
-    return { path: globalCommand, args, nodeArgs: [], env: {}, lifecycleScripts: [] }
+    return globalCommand === undefined ? `${file} is not installed in ${cwd}` : toApp(globalCommand)
   }
-  const app = command ?? (existsSync(path) ? resolveEntryPath(path) : path)
-  if (!isNodeScript(app)) return notNodeMessage(file)
-  return { path: app, args, nodeArgs: [], env: {}, lifecycleScripts: [] }
+  return toApp(command ?? (existsSync(path) ? resolveEntryPath(path) : path))
 }
 
 function notNodeMessage(file: string): string {
