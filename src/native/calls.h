@@ -20,9 +20,3 @@ extern const struct constant {
   const char *name;
   int value;
 } constants[];
-
-/* Fails like a system call: sets errno and returns -1. */
-static inline int fail_with(int error) {
-  errno = error;
-  return -1;
-}

@@ -73,6 +73,12 @@ static inline napi_value outcome(napi_env env, int64_t result) {
   return number(env, result == -1 ? -(int64_t)errno : result);
 }
 
+/* Fails like a system call: sets errno and returns -1. */
+static inline int fail_with(int error) {
+  errno = error;
+  return -1;
+}
+
 /* Returns the numbers as a JavaScript array. */
 static inline napi_value list(napi_env env, const int64_t *values, uint32_t count) {
   napi_value result;

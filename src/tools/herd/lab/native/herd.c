@@ -22,16 +22,13 @@
 /*
  * acceptBlocking(fd): waits if the listener is blocking. The new fd is blocking and close-on-exec.
  */
-static napi_value accept_blocking(napi_env env, napi_callback_info info) {
-  int fd;
-  CHECK(one_int(env, info, &fd));
-  return outcome(env, accept4(fd, NULL, NULL, SOCK_CLOEXEC));
+static int accept_blocking(int fd) {
+  return accept4(fd, NULL, NULL, SOCK_CLOEXEC);
 }
 
 /* epollCreate(): creates a close-on-exec epoll instance. */
-static napi_value epoll_open(napi_env env, napi_callback_info info) {
-  (void)info;
-  return outcome(env, epoll_create1(EPOLL_CLOEXEC));
+static int epoll_open(void) {
+  return epoll_create1(EPOLL_CLOEXEC);
 }
 
 /* epollAdd(epollFd, fd, exclusive): watches fd for level-triggered EPOLLIN. */
@@ -52,51 +49,40 @@ static napi_value epoll_add(napi_env env, napi_callback_info info) {
  * epollWait(epollFd, milliseconds): returns one ready fd, or -EAGAIN on timeout. A negative timeout
  * means no limit.
  */
-static napi_value epoll_wait_one(napi_env env, napi_callback_info info) {
-  int epoll_fd, milliseconds;
+static int epoll_wait_one(int epoll_fd, int milliseconds) {
   struct epoll_event event;
-  CHECK(two_ints(env, info, &epoll_fd, &milliseconds));
   int count = epoll_wait(epoll_fd, &event, 1, milliseconds);
-  if (count == 0) return number(env, -EAGAIN);
-  return outcome(env, count == -1 ? -1 : event.data.fd);
+  if (count == 0) return fail_with(EAGAIN);
+  return count == -1 ? -1 : event.data.fd;
 }
 
 /* lockWaiting(fd): blocks until it has an exclusive flock. */
-static napi_value lock_waiting(napi_env env, napi_callback_info info) {
-  int fd;
-  CHECK(one_int(env, info, &fd));
-  return outcome(env, flock(fd, LOCK_EX));
+static int lock_waiting(int fd) {
+  return flock(fd, LOCK_EX);
 }
 
 /* unlock(fd): releases the flock. */
-static napi_value unlock_fd(napi_env env, napi_callback_info info) {
-  int fd;
-  CHECK(one_int(env, info, &fd));
-  return outcome(env, flock(fd, LOCK_UN));
+static int unlock_fd(int fd) {
+  return flock(fd, LOCK_UN);
 }
 
 /* sleep(microseconds): blocks the whole process. Returns -EINTR if a signal interrupts it. */
-static napi_value sleep_for(napi_env env, napi_callback_info info) {
-  int microseconds;
-  CHECK(one_int(env, info, &microseconds));
+static int sleep_for(int microseconds) {
   struct timespec duration = { .tv_sec = microseconds / 1000000, .tv_nsec = microseconds % 1000000 * 1000L };
-  return outcome(env, nanosleep(&duration, NULL));
+  return nanosleep(&duration, NULL);
 }
 
 /* timerSlack(nanoseconds): sets by how much the kernel may delay this thread's timeouts. */
-static napi_value timer_slack(napi_env env, napi_callback_info info) {
-  int nanoseconds;
-  CHECK(one_int(env, info, &nanoseconds));
-  return outcome(env, prctl(PR_SET_TIMERSLACK, (unsigned long)nanoseconds, 0UL, 0UL, 0UL));
+static int timer_slack(int nanoseconds) {
+  return prctl(PR_SET_TIMERSLACK, (unsigned long)nanoseconds, 0UL, 0UL, 0UL);
 }
 
 /*
  * memoryFile(): creates a close-on-exec memfd. Uses syscall() because glibc has memfd_create() only
  * since 2.27.
  */
-static napi_value memory_file(napi_env env, napi_callback_info info) {
-  (void)info;
-  return outcome(env, syscall(SYS_memfd_create, "preforkd-herd", MFD_CLOEXEC));
+static int memory_file(void) {
+  return (int)syscall(SYS_memfd_create, "preforkd-herd", MFD_CLOEXEC);
 }
 
 static void unmap(napi_env env, void *data, void *hint) {
@@ -123,17 +109,17 @@ static napi_value map_shared(napi_env env, napi_callback_info info) {
 }
 
 static const struct function calls[] = {
-  { "acceptBlocking", accept_blocking },
-  { "epollCreate", epoll_open },
+  { "acceptBlocking", .one = accept_blocking },
+  { "epollCreate", .none = epoll_open },
   { "epollAdd", epoll_add },
-  { "epollWait", epoll_wait_one },
-  { "lockWaiting", lock_waiting },
-  { "unlock", unlock_fd },
-  { "sleep", sleep_for },
-  { "timerSlack", timer_slack },
-  { "memoryFile", memory_file },
+  { "epollWait", .two = epoll_wait_one },
+  { "lockWaiting", .one = lock_waiting },
+  { "unlock", .one = unlock_fd },
+  { "sleep", .one = sleep_for },
+  { "timerSlack", .one = timer_slack },
+  { "memoryFile", .none = memory_file },
   { "mapShared", map_shared },
-  { NULL, NULL },
+  { NULL },
 };
 
 NAPI_MODULE_INIT() {
