@@ -29,8 +29,7 @@ static napi_value with_address(napi_env env, napi_callback_info info, int (*call
   int fd, port;
   char host[INET6_ADDRSTRLEN + 1];
   union address target;
-  CHECK(arguments(env, info, 3, values));
-  CHECK(napi_get_value_int32(env, values[0], &fd));
+  CHECK(fd_arguments(env, info, 3, values, &fd));
   CHECK(napi_get_value_string_latin1(env, values[1], host, sizeof host, NULL));
   CHECK(napi_get_value_int32(env, values[2], &port));
   memset(&target, 0, sizeof target);
@@ -89,8 +88,7 @@ static napi_value send_to(napi_env env, napi_callback_info info) {
   void *data;
   struct sockaddr_un un;
   socklen_t length;
-  CHECK(arguments(env, info, 3, values));
-  CHECK(napi_get_value_int32(env, values[0], &fd));
+  CHECK(fd_arguments(env, info, 3, values, &fd));
   CHECK(unix_address(env, values[1], &un, &length));
   CHECK(napi_get_buffer_info(env, values[2], &data, &size));
   if (length == 0) return number(env, -ENAMETOOLONG);
@@ -103,8 +101,7 @@ static napi_value with_path(napi_env env, napi_callback_info info, int (*call)(i
   int fd;
   struct sockaddr_un un;
   socklen_t length;
-  CHECK(arguments(env, info, 2, values));
-  CHECK(napi_get_value_int32(env, values[0], &fd));
+  CHECK(fd_arguments(env, info, 2, values, &fd));
   CHECK(unix_address(env, values[1], &un, &length));
   if (length == 0) return number(env, -ENAMETOOLONG);
   return outcome(env, call(fd, (struct sockaddr *)&un, length));
@@ -136,11 +133,12 @@ static napi_value name_object(napi_env env, const char *family, const char *host
 
 /* Returns { family, host, port, path } of a socket's own address or of its peer's. */
 static napi_value socket_name(napi_env env, napi_callback_info info, int (*get_name)(int, struct sockaddr *, socklen_t *)) {
+  napi_value values[1];
   int fd;
   char host[INET6_ADDRSTRLEN] = "";
   union address name;
   socklen_t length = sizeof name;
-  CHECK(one_int(env, info, &fd));
+  CHECK(fd_arguments(env, info, 1, values, &fd));
   memset(&name, 0, sizeof name);
   if (get_name(fd, &name.any, &length) == -1) return outcome(env, -1);
 
@@ -183,8 +181,9 @@ static napi_value get_peer_name(napi_env env, napi_callback_info info) {
  * the system does not record it. -ENOTSUP if there is no such call.
  */
 static napi_value get_peer_credentials(napi_env env, napi_callback_info info) {
+  napi_value values[1];
   int fd;
-  CHECK(one_int(env, info, &fd));
+  CHECK(fd_arguments(env, info, 1, values, &fd));
 #if defined(__linux__)
   struct ucred peer;
   socklen_t length = sizeof peer;

@@ -16,8 +16,7 @@ static napi_value set_byte_lock(napi_env env, napi_callback_info info) {
   int fd;
   int64_t offset;
   bool is_lossless, is_locked;
-  CHECK(arguments(env, info, 3, values));
-  CHECK(napi_get_value_int32(env, values[0], &fd));
+  CHECK(fd_arguments(env, info, 3, values, &fd));
   CHECK(napi_get_value_bigint_int64(env, values[1], &offset, &is_lossless));
   CHECK(napi_get_value_bool(env, values[2], &is_locked));
   if (!is_lossless) return number(env, -EOVERFLOW);

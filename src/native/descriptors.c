@@ -97,8 +97,7 @@ static napi_value map_file(napi_env env, napi_callback_info info) {
   int fd, size, offset;
   void *data;
   napi_value result;
-  CHECK(arguments(env, info, 3, values));
-  CHECK(napi_get_value_int32(env, values[0], &fd));
+  CHECK(fd_arguments(env, info, 3, values, &fd));
   CHECK(napi_get_value_int32(env, values[1], &size));
   CHECK(napi_get_value_int32(env, values[2], &offset));
   data = mmap(NULL, (size_t)size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, (off_t)offset);
@@ -133,8 +132,7 @@ static napi_value write_text(napi_env env, napi_callback_info info) {
   size_t length;
   /* Room for one extra character and the NUL, so that an overlong string is detected. */
   char text[TEXT_LIMIT + 2];
-  CHECK(arguments(env, info, 2, values));
-  CHECK(napi_get_value_int32(env, values[0], &fd));
+  CHECK(fd_arguments(env, info, 2, values, &fd));
   CHECK(napi_get_value_string_latin1(env, values[1], text, sizeof text, &length));
   if (length > TEXT_LIMIT) return number(env, -EMSGSIZE);
   return outcome(env, write(fd, text, length));

@@ -62,6 +62,12 @@ static inline napi_status arguments(napi_env env, napi_callback_info info, size_
   return napi_get_cb_info(env, info, &argc, values, NULL, NULL);
 }
 
+/* Like `arguments`, and also converts the first one, which is a descriptor. */
+static inline napi_status fd_arguments(napi_env env, napi_callback_info info, size_t count, napi_value *values, int *fd) {
+  napi_status status = arguments(env, info, count, values);
+  return status == napi_ok ? napi_get_value_int32(env, values[0], fd) : status;
+}
+
 static inline napi_value number(napi_env env, int64_t value) {
   napi_value result = NULL;
   CHECK(napi_create_int64(env, value, &result));
@@ -85,22 +91,6 @@ static inline napi_value list(napi_env env, const int64_t *values, uint32_t coun
   CHECK(napi_create_array_with_length(env, count, &result));
   for (uint32_t i = 0; i < count; i++) CHECK(napi_set_element(env, result, i, number(env, values[i])));
   return result;
-}
-
-static inline napi_status one_int(napi_env env, napi_callback_info info, int *first) {
-  napi_value values[1];
-  napi_status status = arguments(env, info, 1, values);
-  if (status != napi_ok) return status;
-  return napi_get_value_int32(env, values[0], first);
-}
-
-static inline napi_status two_ints(napi_env env, napi_callback_info info, int *first, int *second) {
-  napi_value values[2];
-  napi_status status = arguments(env, info, 2, values);
-  if (status != napi_ok) return status;
-  status = napi_get_value_int32(env, values[0], first);
-  if (status != napi_ok) return status;
-  return napi_get_value_int32(env, values[1], second);
 }
 
 /* Calls a table function that takes and returns integers. */

@@ -75,8 +75,7 @@ static napi_value set_option(napi_env env, napi_callback_info info) {
   napi_value values[3];
   int fd, value;
   const struct option *found;
-  CHECK(arguments(env, info, 3, values));
-  CHECK(napi_get_value_int32(env, values[0], &fd));
+  CHECK(fd_arguments(env, info, 3, values, &fd));
   CHECK(find_option(env, values[1], &found));
   CHECK(napi_get_value_int32(env, values[2], &value));
   if (found == NULL) return number(env, -ENOPROTOOPT);
@@ -89,8 +88,7 @@ static napi_value get_option(napi_env env, napi_callback_info info) {
   int fd, value = 0;
   socklen_t length = sizeof value;
   const struct option *found;
-  CHECK(arguments(env, info, 2, values));
-  CHECK(napi_get_value_int32(env, values[0], &fd));
+  CHECK(fd_arguments(env, info, 2, values, &fd));
   CHECK(find_option(env, values[1], &found));
   if (found == NULL) return number(env, -ENOPROTOOPT);
   return outcome(env, getsockopt(fd, found->level, found->option, &value, &length) == -1 ? -1 : value);
@@ -103,8 +101,7 @@ static napi_value read_option(napi_env env, napi_callback_info info) {
   void *data;
   size_t size;
   const struct option *found;
-  CHECK(arguments(env, info, 3, values));
-  CHECK(napi_get_value_int32(env, values[0], &fd));
+  CHECK(fd_arguments(env, info, 3, values, &fd));
   CHECK(find_option(env, values[1], &found));
   CHECK(napi_get_buffer_info(env, values[2], &data, &size));
   if (found == NULL) return number(env, -ENOPROTOOPT);

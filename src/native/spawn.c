@@ -113,8 +113,7 @@ static napi_value spawn_on_socket(napi_env env, napi_callback_info info) {
   void *texts[3];
   size_t sizes[3];
   struct program program = { .parent = getpid() };
-  CHECK(arguments(env, info, 4, values));
-  CHECK(napi_get_value_int32(env, values[0], &program.socket));
+  CHECK(fd_arguments(env, info, 4, values, &program.socket));
   for (int i = 0; i < 3; i++) CHECK(napi_get_buffer_info(env, values[i + 1], &texts[i], &sizes[i]));
   program.paths = split_strings(texts[0], sizes[0]);
   program.arguments = split_strings(texts[1], sizes[1]);

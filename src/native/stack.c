@@ -189,7 +189,8 @@ static napi_value write_stacks_at(napi_env env, napi_callback_info info) {
   if (!has_v8) return number(env, -ENOTSUP);
   if (stacks.env != NULL) return number(env, -EALREADY);
   CHECK(arguments(env, info, 3, values));
-  CHECK(two_ints(env, info, &signal, &stacks.parent));
+  CHECK(napi_get_value_int32(env, values[0], &signal));
+  CHECK(napi_get_value_int32(env, values[1], &stacks.parent));
   CHECK(napi_get_buffer_info(env, values[2], &bytes, &size));
   if (size < sizeof(struct record) + MAX_FRAMES * FRAME_SIZE) return number(env, -ENOBUFS);
   if (sem_init(&stacks.signals, 0, 0) != 0) return outcome(env, -1);

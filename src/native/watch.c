@@ -77,8 +77,7 @@ static napi_value watch_open(napi_env env, napi_callback_info info) {
   napi_value values[2], name, handle;
   int fd;
   uv_loop_t *loop;
-  CHECK(arguments(env, info, 2, values));
-  CHECK(napi_get_value_int32(env, values[0], &fd));
+  CHECK(fd_arguments(env, info, 2, values, &fd));
   CHECK(napi_get_uv_event_loop(env, &loop));
   CHECK(napi_create_string_latin1(env, "PREFORKDWATCH", NAPI_AUTO_LENGTH, &name));
 

@@ -36,8 +36,7 @@ static napi_value epoll_add(napi_env env, napi_callback_info info) {
   napi_value values[3];
   int epoll_fd, fd;
   bool exclusive;
-  CHECK(arguments(env, info, 3, values));
-  CHECK(napi_get_value_int32(env, values[0], &epoll_fd));
+  CHECK(fd_arguments(env, info, 3, values, &epoll_fd));
   CHECK(napi_get_value_int32(env, values[1], &fd));
   CHECK(napi_get_value_bool(env, values[2], &exclusive));
   struct epoll_event event = { .events = EPOLLIN, .data = { .fd = fd } };
@@ -95,9 +94,10 @@ static void unmap(napi_env env, void *data, void *hint) {
  * It is unmapped when the buffer is garbage collected.
  */
 static napi_value map_shared(napi_env env, napi_callback_info info) {
+  napi_value values[2], result;
   int fd, size;
-  napi_value result;
-  CHECK(two_ints(env, info, &fd, &size));
+  CHECK(fd_arguments(env, info, 2, values, &fd));
+  CHECK(napi_get_value_int32(env, values[1], &size));
   if (size <= 0) return number(env, -EINVAL);
   void *data = mmap(NULL, (size_t)size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
   if (data == MAP_FAILED) return outcome(env, -1);
