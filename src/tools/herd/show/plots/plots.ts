@@ -60,29 +60,25 @@ export function buildPlots(lines: readonly ResultLine[]): PlotGroup[] {
       heading: 'Latency by percentile',
       caption:
         'The right side shows the slowest connections: the time within which 99 or 99.9 % of all connections were answered. The bars at 99 % show the range across rounds. If two bars overlap, the difference may be noise.',
-      shapes: ['open', 'stall', 'trickle'],
-      plots: plotsByShape(cells, ['open', 'stall', 'trickle'], 'latency', drawPercentilesPlot),
+      ...plotsByShape(cells, ['open', 'stall', 'trickle'], 'latency', drawPercentilesPlot),
     },
     {
       heading: 'CPU cost versus tail latency',
       caption:
         'Cheap strategies are on the left, and fast ones are at the bottom. The dashed line joins the strategies that no other strategy beats on both. The crosses show the range across rounds.',
-      shapes: ['open', 'stall'],
-      plots: plotsByShape(cells, ['open', 'stall'], 'cost', drawParetoPlot),
+      ...plotsByShape(cells, ['open', 'stall'], 'cost', drawParetoPlot),
     },
     {
       heading: 'How a burst drains',
       caption:
         'One connection per kid arrives at the same moment. A steep line means fast replies. A line ends when the last client has its reply.',
-      shapes: ['burst'],
-      plots: plotsByShape(cells, ['burst'], 'drain', drawBurstDrainPlot),
+      ...plotsByShape(cells, ['burst'], 'drain', drawBurstDrainPlot),
     },
     {
       heading: 'Queue depth over time',
       caption:
         'The height is the number of connections waiting to be accepted; all rows of a plot use the same scale. Under stall, a queue that lasts 50 ms is stuck behind a busy kid while other kids are idle. Under saturate, a full row means that clients are waiting for the server, and an empty row means that the server is waiting for clients. Connections that have been accepted but are not being served yet are not included (cluster-rr has such connections).',
-      shapes: shapesWithBacklogPlot,
-      plots: plotsByShape(
+      ...plotsByShape(
         cells.filter(hasBacklogSamples),
         shapesWithBacklogPlot,
         'queue-depth',
@@ -93,20 +89,13 @@ export function buildPlots(lines: readonly ResultLine[]): PlotGroup[] {
       heading: 'Who gets the connections',
       caption:
         'Each bar is a kid, the busiest first. The dashed line marks an equal share. A few tall bars are not a problem in themselves, because busy kids have warm caches. Nor does an even distribution mean that no connection waits, as the stall plots show.',
-      shapes: ['trickle', 'open', 'saturate'],
-      plots: plotsByShape(
-        cells,
-        ['trickle', 'open', 'saturate'],
-        'shares',
-        drawConnectionSharesPlot,
-      ),
+      ...plotsByShape(cells, ['trickle', 'open', 'saturate'], 'shares', drawConnectionSharesPlot),
     },
     {
       heading: 'Lorenz curves',
       caption:
         'The cumulative share of the load, starting with the least busy kids. The diagonal is an equal distribution. The lower the line, the more of the work is done by a few kids.',
-      shapes: ['open'],
-      plots: plotsByShape(cells, ['open'], 'lorenz', drawLorenzPlot),
+      ...plotsByShape(cells, ['open'], 'lorenz', drawLorenzPlot),
     },
   ]
   return groups.filter(({ plots }) => plots.length > 0)
@@ -121,21 +110,22 @@ function plotsByShape(
   shapes: readonly ShapeName[],
   filePrefix: string,
   draw: PlotRenderer,
-): [string, Plot][] {
-  return shapes.flatMap((shape) => {
+): Pick<PlotGroup, 'shapes' | 'plots'> {
+  const plots = shapes.flatMap((shape) => {
     const sizes = [...new Set(cells.filter((cell) => cell.shape === shape).map(({ kids }) => kids))]
     return sizes.flatMap((kids) =>
       groupByKind(cells.filter((cell) => cell.shape === shape && cell.kids === kids)).map(
-        ([kind, group]): [string, Plot] => [
+        ([kind, group]): NamedPlot => [
           `${filePrefix}-${shape}-${kids}-${kind}`,
           draw(group, `${shape}, ${pluralize(kids, 'kid')}: ${kindLabels[kind]}`),
         ],
       ),
     )
   })
+  return { shapes, plots }
 }
 
-function sweepPlots(cells: readonly MeasurementGroup[]): [string, Plot][] {
+function sweepPlots(cells: readonly MeasurementGroup[]): NamedPlot[] {
   const sweep = cells.filter(({ shape }) => shape === 'sweep')
   // The real servers come first, as in the verdict.
   return groupByKind(sweep)
@@ -146,19 +136,14 @@ function sweepPlots(cells: readonly MeasurementGroup[]): [string, Plot][] {
     ])
 }
 
-function groupByKind(
-  cells: readonly MeasurementGroup[],
-): [MeasurementGroup['kind'], MeasurementGroup[]][] {
+function groupByKind(cells: readonly MeasurementGroup[]) {
   return (['lab', 'server'] as const)
-    .map((kind): [MeasurementGroup['kind'], MeasurementGroup[]] => [
-      kind,
-      cells.filter((cell) => cell.kind === kind),
-    ])
+    .map((kind) => [kind, cells.filter((cell) => cell.kind === kind)] as const)
     .filter(([, group]) => group.length > 0)
 }
 
 /** One timeline plot per strategy, in the standard order. */
-function timelinePlots(lines: readonly ResultLine[]): [string, Plot][] {
+function timelinePlots(lines: readonly ResultLine[]): NamedPlot[] {
   const strategyIndex = ({ strategy }: TimelineLine) => strategyNames.indexOf(strategy)
   return lines
     .filter((line) => line.type === 'timeline')
