@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { close, openMemoryFile } from '../descriptors.js'
 import { hasFacility } from '../facilities.js'
-import { readSmallProcFile } from '../processes/proc.js'
 
 /**
  * Returns a file of `size` zero bytes, close-on-exec: a memfd, or else an unlinked temporary file.
@@ -22,12 +21,6 @@ export function openSharedMemory(size: number): number | undefined {
     close(fd)
     return undefined
   }
-}
-
-/** RLIMIT_FSIZE in bytes; undefined without /proc. */
-export function readFileSizeLimit(): number | undefined {
-  const limit = /^Max file size\s+(\w+)/m.exec(readSmallProcFile('/proc/self/limits'))?.[1]
-  return limit === undefined ? undefined : Number(limit.replace('unlimited', 'Infinity'))
 }
 
 /** Whether `openSharedMemory` can work on this host. */

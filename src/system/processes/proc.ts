@@ -94,3 +94,9 @@ export function openFilesOf(pid: number | 'self'): (readonly [fd: number, target
 export function readLastPid(): number {
   return Number(readSmallProcFile('/proc/loadavg').split(' ')[4] ?? 0)
 }
+
+/** This process's RLIMIT_FSIZE in bytes; undefined without /proc. */
+export function readFileSizeLimit(): number | undefined {
+  const limit = /^Max file size\s+(\w+)/m.exec(readSmallProcFile('/proc/self/limits'))?.[1]
+  return limit === undefined ? undefined : Number(limit.replace('unlimited', 'Infinity'))
+}

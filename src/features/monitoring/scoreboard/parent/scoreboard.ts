@@ -18,7 +18,8 @@ import type { ServerView } from '../../../../parent/server/server-view.js'
 import { hasNoSlotLimit } from '../../../../protocol/kid-settings.js'
 import { monotonicOffsetMs } from '../../../../system/event-loop.js'
 import { hasFacility } from '../../../../system/facilities.js'
-import { openSharedMemory, readFileSizeLimit } from '../../../../system/files/shared-memory.js'
+import { openSharedMemory } from '../../../../system/files/shared-memory.js'
+import { readFileSizeLimit } from '../../../../system/processes/proc.js'
 import {
   type ConnectionRecord,
   connectionRecordBytes,
