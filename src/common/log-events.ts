@@ -225,7 +225,7 @@ export const logEvents = [
   'preforkd.app.unexpected_listen', // warn: Only this kid serves the address.
   'preforkd.listener.not_shared', // warn: Add the address to `listen`.
   'preforkd.listener.limit_reached', // warn: Too many shared ports. See limits.md.
-  'preforkd.listener.dropped', // warn: After 5 s, the reload continues without this port.
+  'preforkd.listener.dropped', // warn: After a wait, the reload continues without this port.
   'preforkd.handler.failed', // error
   'preforkd.handler.aborted', // debug: By a disconnect or `kid.signal`.
   'preforkd.handler.missing_end', // warn: No `socket.end()`. Logged once per kid.

@@ -80,7 +80,7 @@ const verdictTexts: Record<CheckReport['verdict'], string> = {
   'not checked': 'was not checked',
 }
 
-/** Completes a sentence whose subject is the release. */
+/** One sentence with the release, its verdict and the evidence. */
 export function summarizeCheck(release: string, { verdict, detail }: CheckReport): string {
   return `${release} ${verdictTexts[verdict]}: ${detail}`
 }
