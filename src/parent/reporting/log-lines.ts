@@ -2,7 +2,7 @@
 
 import { firstLineOfError } from '../../common/errors.js'
 import { pluralize } from '../../common/format.js'
-import type { LogFields } from '../../common/log-events.js'
+import type { LogEvent, LogFields } from '../../common/log-events.js'
 import type { KidEnding, KillReason, OldConnection, ReportedEffect } from '../../core/events.js'
 import { isFailure } from '../../core/kids/ending.js'
 import { hasClients } from '../../options/listen-address.js'
@@ -204,43 +204,30 @@ export function exitLogLine(
   options: Pick<Options, 'autoRestart' | 'listen'>,
 ): LogLine {
   const { code, signal, spawnError, wasRequested, unreaped } = exit
-  const kidFields = { kid, kidPid: pid }
+  const logLine = (level: LogLine[0], event: LogEvent, text: string, fields = {}): LogLine => [
+    level,
+    { event, kid, kidPid: pid, ...fields },
+    `kid ${kid} ${text}`,
+  ]
   if (spawnError !== undefined) {
-    return [
-      'error',
-      { event: 'kid.spawn_failed', ...kidFields },
-      `kid ${kid} could not be spawned: ${firstLineOfError(spawnError)}`,
-    ]
+    const text = `could not be spawned: ${firstLineOfError(spawnError)}`
+    return logLine('error', 'kid.spawn_failed', text)
   }
   if (unreaped !== undefined)
-    return [
-      'error',
-      { event: 'kid.unreaped', ...kidFields },
-      `kid ${kid} ${describeUnreapedProcess(unreaped, pid)}`,
-    ]
+    return logLine('error', 'kid.unreaped', describeUnreapedProcess(unreaped, pid))
   if (ending === 'finished' && options.autoRestart !== 'off') {
     const hint =
       options.autoRestart === 'on' && !hasClients(options)
         ? ": it looks like a worker, so it is restarted; set autoRestart to 'always' if it is one, or to 'off' for a script"
         : ''
-    return [
-      'info',
-      { event: 'kid.finished', ...kidFields },
-      `kid ${kid} has exited with code 0, although preforkd had not asked it to${hint}`,
-    ]
+    const text = `has exited with code 0, although preforkd had not asked it to${hint}`
+    return logLine('info', 'kid.finished', text)
   }
   if (!isFailure(ending) || wasRequested === true)
-    return [
-      'debug',
-      { event: 'kid.exited', ...kidFields },
-      `kid ${kid} has gone: its process has exited`,
-    ]
+    return logLine('debug', 'kid.exited', 'has gone: its process has exited')
   const activity = label === '' ? '' : `, at: ${label}`
-  return [
-    'warn',
-    { event: 'kid.crashed', ...kidFields, code, signal, label },
-    `kid ${kid} ended ${describeExit(exit)}${activity}`,
-  ]
+  const text = `ended ${describeExit(exit)}${activity}`
+  return logLine('warn', 'kid.crashed', text, { code, signal, label })
 }
 
 /** Describes a kid's exit, as a phrase that follows "ended". */

@@ -108,16 +108,14 @@ function flushOpenWriters(): void {
 }
 
 /** A loss must show even if warnings are turned off. */
-function levelForLoss(logger: EventLogger): 'warn' | 'error' {
-  return logger.isLevelEnabled('warn') ? 'warn' : 'error'
+function logLoss(logger: EventLogger, lost: number, message: string): void {
+  const level = logger.isLevelEnabled('warn') ? 'warn' : 'error'
+  logger[level]({ event: 'log.lines_dropped', lost }, message)
 }
 
 /** Logs how many lines were dropped. */
 export function logDroppedLines(logger: EventLogger, lost: number, cause: string): void {
-  logger[levelForLoss(logger)](
-    { event: 'log.lines_dropped', lost },
-    `log lines can be written again: ${lost} were lost (${cause})`,
-  )
+  logLoss(logger, lost, `log lines can be written again: ${lost} were lost (${cause})`)
 }
 
 /**
@@ -130,16 +128,10 @@ export async function closeLog(
   fallbackLogger?: Logger,
 ): Promise<void> {
   await closeWriters(writers, (lost) => {
-    for (const each of [logger, fallbackLogger]) if (each) logUnwrittenLines(each, lost)
+    const message = `log lines are lost at the exit: up to ${lost} were not read in time`
+    for (const each of [logger, fallbackLogger]) if (each) logLoss(each, lost, message)
   })
   logger.level = 'silent'
-}
-
-function logUnwrittenLines(logger: EventLogger, lost: number): void {
-  logger[levelForLoss(logger)](
-    { event: 'log.lines_dropped', lost },
-    `log lines are lost at the exit: up to ${lost} were not read in time`,
-  )
 }
 
 export function createLogger(

@@ -38,33 +38,19 @@ export function canaryAcceptedLogLine(effect: ReportedEffectOf<'canaryAccepted'>
     requests: evidence.candidate.requests,
     errors: countErrors(evidence.candidate),
   }
-  const { verdict, detail } = describeCheck(evidence)
-  const isWorse = verdict === 'did worse'
-  if (isPromoted)
-    return [
-      'info',
-      { event: 'canary.promoted', ...fields },
-      `generation ${generation} was promoted: ${isWorse ? 'it did worse than the old release; ' : ''}${detail}`,
-    ]
-  if (isWorse)
-    return [
-      'warn',
-      { event: 'canary.inconclusive', ...fields },
-      `generation ${generation} did worse than the old release: ${detail}`,
-    ]
-  if (verdict === 'passed') {
-    const check = durationMs === 0 ? 'the check' : 'its canary'
-    return [
-      'info',
-      { event: 'canary.passed', ...fields },
-      `generation ${generation} has passed ${check}: ${detail}`,
-    ]
+  const release = `generation ${generation}`
+  const report = describeCheck(evidence)
+  const isWorse = report.verdict === 'did worse'
+  if (isPromoted) {
+    const text = `${release} was promoted: ${isWorse ? 'it did worse than the old release; ' : ''}${report.detail}`
+    return ['info', { event: 'canary.promoted', ...fields }, text]
   }
-  return [
-    'info',
-    { event: 'canary.inconclusive', ...fields },
-    `generation ${generation} was not checked: ${detail}`,
-  ]
+  if (report.verdict === 'passed') {
+    const text = `${release} has passed ${durationMs === 0 ? 'the check' : 'its canary'}: ${report.detail}`
+    return ['info', { event: 'canary.passed', ...fields }, text]
+  }
+  const level = isWorse ? 'warn' : 'info'
+  return [level, { event: 'canary.inconclusive', ...fields }, summarizeCheck(release, report)]
 }
 
 /** What a reload knows about the release that it has deployed. */
