@@ -3,7 +3,7 @@
  */
 
 import { cgroupDirectories } from './cgroups.js'
-import { readSmallProcFile } from './proc.js'
+import { parseProcField, readSmallProcFile } from './proc.js'
 
 /** A memory limit and its current usage, in bytes. */
 export interface MemoryLimit {
@@ -35,8 +35,8 @@ const limitFiles: Readonly<Record<LimitKind, readonly string[]>> = {
 
 function readLowestLimit(root: string, kind: LimitKind): MemoryLimit | undefined {
   const info = readSmallProcFile(`${root}/proc/meminfo`)
-  const total = parseField(info, 'MemTotal:') * 1_024
-  const availableBytes = parseField(info, 'MemAvailable:') * 1_024
+  const total = parseProcField(info, 'MemTotal:') * 1_024
+  const availableBytes = parseProcField(info, 'MemAvailable:') * 1_024
   const memoryLimits: MemoryLimit[] = []
   if (availableBytes > 0) memoryLimits.push({ limit: total, used: total - availableBytes })
   for (const folder of cgroupDirectories('memory', root)) {
@@ -65,7 +65,7 @@ export function freeSwapBytes(root = ''): number {
       Number.isSafeInteger(v1Sum) ? v1Sum - v1Memory : Number.NaN,
     ]
   })
-  const ofMachine = parseField(readSmallProcFile(`${root}/proc/meminfo`), 'SwapFree:') * 1_024
+  const ofMachine = parseProcField(readSmallProcFile(`${root}/proc/meminfo`), 'SwapFree:') * 1_024
   return Math.max(0, Math.min(ofMachine, ...ofCgroups.filter(Number.isFinite)))
 }
 
@@ -79,7 +79,8 @@ function cgroupUsage(folder: string, kind: LimitKind): number {
   )
   const stat = readSmallProcFile(`${folder}/memory.stat`)
   // In cgroup v1, only the total_ fields include child groups.
-  const statField = (name: string) => parseField(stat, `total_${name}`) || parseField(stat, name)
+  const statField = (name: string) =>
+    parseProcField(stat, `total_${name}`) || parseProcField(stat, name)
   // The mapped bytes include shmem, which is in neither active_file nor inactive_file.
   const mappedBytes = statField(v1Usage === '' ? 'file_mapped' : 'mapped_file') - statField('shmem')
   const keptBytes = kind === 'soft' ? Math.max(0, mappedBytes) : 0
@@ -90,9 +91,4 @@ function cgroupUsage(folder: string, kind: LimitKind): number {
       ? statField('slab_reclaimable')
       : Number(readSmallProcFile(`${folder}/memory.kmem.usage_in_bytes`))
   return Math.max(0, Number(v2Usage || v1Usage) - Math.max(0, pageCacheBytes) - slabBytes)
-}
-
-/** The number after `name` at the start of a line; 0 if there is none. */
-function parseField(text: string, name: string): number {
-  return Number(new RegExp(`^${name}\\s+(\\d+)`, 'm').exec(text)?.[1] ?? 0)
 }

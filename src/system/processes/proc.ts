@@ -26,6 +26,11 @@ export function readSmallProcFile(path: string): string {
   }
 }
 
+/** The number after `name` at the start of a line; 0 if there is none. */
+export function parseProcField(text: string, name: string): number {
+  return Number(new RegExp(`^${name}\\s+(\\d+)`, 'm').exec(text)?.[1] ?? 0)
+}
+
 /** Returns an empty list if the directory is gone or unreadable, or if this is not Linux. */
 export function listOrEmpty(folder: string): string[] {
   try {

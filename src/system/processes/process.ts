@@ -5,7 +5,7 @@
 import { constants } from 'node:os'
 import { binding } from '../binding.js'
 import { negatedErrno, throwIfErrno } from '../errno.js'
-import { readOrEmpty } from './proc.js'
+import { parseProcField, readOrEmpty } from './proc.js'
 
 /**
  * Makes the kernel send `signal` to this process when the thread that spawned it exits. This is for
@@ -49,8 +49,7 @@ export function useBatchScheduling(): void {
 
 /** The pid of a process's tracer; undefined if it has none or that is unknown. */
 export function tracerOf(pid: number): number | undefined {
-  const tracer = /^TracerPid:\s+(\d+)$/m.exec(readOrEmpty(`/proc/${pid}/status`))?.[1]
-  return Number(tracer) || undefined
+  return parseProcField(readOrEmpty(`/proc/${pid}/status`), 'TracerPid:') || undefined
 }
 
 /**

@@ -3,7 +3,7 @@
  * Linux only.
  */
 
-import { listThreads, readOrEmpty } from './proc.js'
+import { listThreads, parseProcField, readOrEmpty } from './proc.js'
 
 /** Scheduling cost of processes, either cumulative or between two readings. */
 export interface SchedulingCost {
@@ -45,7 +45,7 @@ export function schedulingCostBetween(
 
 /** The number of voluntary context switches of a process's main thread. */
 export function readVoluntarySwitches(pid: number): number {
-  return matchNumber(readOrEmpty(`/proc/${pid}/status`), /^voluntary_ctxt_switches:\s+(\d+)/m)
+  return parseProcField(readOrEmpty(`/proc/${pid}/status`), 'voluntary_ctxt_switches:')
 }
 
 /** System-wide busy time of all CPUs, from /proc/stat. The resolution is 10 ms. */
@@ -64,8 +64,8 @@ function readThreadCost(path: string): SchedulingCost {
   const [cpu, delay] = readOrEmpty(`${path}/schedstat`).split(' ')
   const hasSchedStats = delay !== undefined || status === ''
   return {
-    voluntarySwitches: matchNumber(status, /^voluntary_ctxt_switches:\s+(\d+)/m),
-    involuntarySwitches: matchNumber(status, /^nonvoluntary_ctxt_switches:\s+(\d+)/m),
+    voluntarySwitches: parseProcField(status, 'voluntary_ctxt_switches:'),
+    involuntarySwitches: parseProcField(status, 'nonvoluntary_ctxt_switches:'),
     cpuNs: hasSchedStats ? Number(cpu) : null,
     runQueueDelayNs: hasSchedStats ? Number(delay ?? 0) : null,
   }
@@ -80,10 +80,6 @@ function addOrSubtractCosts(a: SchedulingCost, b: SchedulingCost, sign: 1 | -1):
     cpuNs: combineNullable(a.cpuNs, b.cpuNs),
     runQueueDelayNs: combineNullable(a.runQueueDelayNs, b.runQueueDelayNs),
   }
-}
-
-function matchNumber(text: string, pattern: RegExp): number {
-  return Number(pattern.exec(text)?.[1] ?? 0)
 }
 
 function taskPaths(pid: number): string[] {

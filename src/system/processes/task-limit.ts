@@ -1,7 +1,7 @@
 /** Reads the limits on the number of tasks, which are processes and their threads. Linux only. */
 
 import { cgroupDirectories } from './cgroups.js'
-import { listPids, readSmallProcFile } from './proc.js'
+import { listPids, parseProcField, readSmallProcFile } from './proc.js'
 
 /** A limit, and how many more tasks it allows. */
 export interface TaskLimit {
@@ -43,8 +43,5 @@ function readUserLimit(pid: number, wanted: number, root: string): TaskLimit[] {
 /** The real user of a process and its number of threads; both 0 if it has exited. */
 export function readTasksOf(pid: number, root = ''): { uid: number; threads: number } {
   const status = readSmallProcFile(`${root}/proc/${pid}/status`)
-  return {
-    uid: Number(/^Uid:\s+(\d+)/m.exec(status)?.[1] ?? 0),
-    threads: Number(/^Threads:\s+(\d+)/m.exec(status)?.[1] ?? 0),
-  }
+  return { uid: parseProcField(status, 'Uid:'), threads: parseProcField(status, 'Threads:') }
 }
