@@ -3,19 +3,12 @@
  * runs. It runs nothing.
  */
 
-import {
-  closeSync,
-  existsSync,
-  openSync,
-  readFileSync,
-  readlinkSync,
-  readSync,
-  realpathSync,
-} from 'node:fs'
+import { closeSync, existsSync, openSync, readFileSync, readSync, realpathSync } from 'node:fs'
 import { basename, dirname, extname, join, resolve } from 'node:path'
 import { decodeText } from './decode-text.js'
 import { findInPath, isFile, isSameFile, listDirectoriesUpFrom } from './directory.js'
 import { withoutPnpmVersion } from './pnpm-paths.js'
+import { tryReadLink } from './read-link.js'
 import { findPnpBin, pnpNodeFlags } from './yarn-pnp.js'
 
 export interface NodeApp {
@@ -292,7 +285,7 @@ const pnpmShimPattern = /^\s*exec node +"\$basedir\/([^"]+)" "\$@"$/m
  * the other symlinks on the way lead to one release or one version of the package.
  */
 function resolveBinEntry(entry: string, cwd: string): string {
-  const target = readLink(entry)
+  const target = tryReadLink(entry)
   if (target !== undefined) {
     const script = resolve(dirname(entry), target)
     return isSameFile(script, entry) ? withoutPnpmVersion(script, cwd) : realpathSync(entry)
@@ -300,15 +293,6 @@ function resolveBinEntry(entry: string, cwd: string): string {
   const [, shimTarget] = pnpmShimPattern.exec(readFileHead(entry, maxShimBytes) ?? '') ?? []
   if (shimTarget === undefined) return entry
   return withoutPnpmVersion(resolve(dirname(entry), shimTarget), cwd)
-}
-
-/** Returns undefined if the file is not a symlink. */
-function readLink(path: string): string | undefined {
-  try {
-    return readlinkSync(path)
-  } catch {
-    return undefined
-  }
 }
 
 /** Whether a package that is installed for `cwd` provides this command, such as `next`. */

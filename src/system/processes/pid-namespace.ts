@@ -1,14 +1,10 @@
 /** Identifies pid namespaces. Each container has its own, with its own process 1. Linux only. */
 
-import { readlinkSync } from 'node:fs'
+import { tryReadLink } from '../../common/read-link.js'
 
 /** The inode number of a process's pid namespace. Undefined if /proc does not show it. */
 export function readPidNamespace(pid: number | 'self'): string | undefined {
-  try {
-    return /\d+/.exec(readlinkSync(`/proc/${pid}/ns/pid`))?.[0]
-  } catch {
-    return undefined
-  }
+  return tryReadLink(`/proc/${pid}/ns/pid`)?.match(/\d+/)?.[0]
 }
 
 /**

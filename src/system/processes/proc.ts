@@ -3,7 +3,8 @@
  * or unreadable counts as empty.
  */
 
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
+import { tryReadLink } from '../../common/read-link.js'
 
 /** Returns an empty string if the file is gone or unreadable, or if this is not Linux. */
 export function readOrEmpty(path: string): string {
@@ -79,11 +80,7 @@ export function fdPathOf(pid: number | 'self', fd: number): string {
 
 /** A descriptor's link target, such as `socket:[4711]`. Undefined if it is closed or hidden. */
 export function readFdTarget(pid: number | 'self', fd: number): string | undefined {
-  try {
-    return readlinkSync(fdPathOf(pid, fd))
-  } catch {
-    return undefined
-  }
+  return tryReadLink(fdPathOf(pid, fd))
 }
 
 /** A process's descriptors and their link targets. */
