@@ -45,20 +45,13 @@ export function readTcpConnections(port: number): TcpConnection[] {
 
 /** The bound, unconnected UDP sockets in the network namespace of a process. */
 export function readUdpPorts(pid: number): TcpListener[] {
-  return ['udp', 'udp6'].flatMap((table) => parseUdpPorts(readOrEmpty(`/proc/${pid}/net/${table}`)))
+  return ['udp', 'udp6'].flatMap((table) =>
+    parseListeners(readOrEmpty(`/proc/${pid}/net/${table}`), unconnectedState),
+  )
 }
 
-/** Parses the listeners in /proc/PID/net/tcp or tcp6. Pure. */
-export function parseListeners(table: string): TcpListener[] {
-  return parseSocketTable(table, listenState)
-}
-
-/** Parses the bound, unconnected sockets in /proc/PID/net/udp or udp6. Pure. */
-export function parseUdpPorts(table: string): TcpListener[] {
-  return parseSocketTable(table, unconnectedState)
-}
-
-function parseSocketTable(table: string, wantedState: string): TcpListener[] {
+/** Parses /proc/PID/net/tcp, tcp6, udp or udp6. Pure. */
+export function parseListeners(table: string, wantedState = listenState): TcpListener[] {
   const tcpListeners: TcpListener[] = []
   for (const line of table.split('\n').slice(1)) {
     const [, local = '', , state, queues = '', , , , , inode] = line.trim().split(/\s+/)

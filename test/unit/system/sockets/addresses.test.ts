@@ -8,7 +8,7 @@ import { describeClient } from '../../../../src/system/sockets/client-name.js'
 import { createListenError, toListenError } from '../../../../src/system/sockets/listen-failure.js'
 import { findPreforkdOnPort } from '../../../../src/system/sockets/port-holder.js'
 import { describeDescriptor } from '../../../../src/system/sockets/socket-name.js'
-import { parseListeners, parseUdpPorts } from '../../../../src/system/sockets/tcp-listeners.js'
+import { parseListeners } from '../../../../src/system/sockets/tcp-listeners.js'
 import { replaceProperties } from '../../../support/harness/replace.js'
 import { errnoError, fakeCalls, fakeFiles } from '../fakes.js'
 
@@ -57,7 +57,9 @@ test('/proc/net parsers: return the sockets in the requested state, and skip mal
     { inode: 11, address: '127.0.0.1:8000', backlogLength: 26 },
     { inode: 12, address: '[2001:db8::1]:80', backlogLength: 26 },
   ])
-  t.strictSame(parseUdpPorts(table), [{ inode: 14, address: '0.0.0.0:53', backlogLength: 26 }])
+  t.strictSame(parseListeners(table, '07'), [
+    { inode: 14, address: '0.0.0.0:53', backlogLength: 26 },
+  ])
 })
 
 /** Port 80 belongs to a parent and its kid, 81 to another server, and 82 to a parent on IPv6. */
