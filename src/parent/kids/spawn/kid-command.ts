@@ -28,7 +28,7 @@ export function buildKidCommand(
     const [program, args] = splitCommand(
       kind === 'server' ? expandSocketPlaceholders(command, listeners) : command,
     )
-    return { program, args, reads: [] }
+    return { program, args, filesToRead: [] }
   }
   const { args: words, preloadedModules } = release.nodeArguments
   const path = distFilePath(serves.kind === 'app' ? 'kid/app.js' : 'kid/main.js')
@@ -38,7 +38,7 @@ export function buildKidCommand(
   return {
     program: process.execPath,
     args: [...words, ...extraFlags, ...entryArguments(serves, path, stubFd ?? fd)],
-    reads: [readFirst, ...preloadedModules, ...handler],
+    filesToRead: [readFirst, ...preloadedModules, ...handler],
   }
 }
 

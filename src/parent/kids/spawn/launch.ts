@@ -51,11 +51,7 @@ export function launchKid(
   try {
     const hasOpenFiles = files.length > 0
     const firstFileFd = descriptors.length
-    const {
-      program,
-      args,
-      reads: filesToRead,
-    } = buildKidCommand(
+    const { program, args, filesToRead } = buildKidCommand(
       spec,
       resources.flatMap(({ nodeFlags = [] }) => nodeFlags),
       hasOpenFiles ? firstFileFd : undefined,

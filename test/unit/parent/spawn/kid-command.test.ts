@@ -45,14 +45,14 @@ function commandFor(options: PreforkerOptions, fd?: number) {
 test('kid command line: lists the files that the kid must be able to read', async (t) => {
   const byPath = commandFor({ handler: '/h.js' })
   const bundle = byPath.args.at(-1)
-  t.strictSame(byPath.reads, [bundle, '/h.js'])
-  t.strictSame(commandFor({ program: 'cat' }).reads, [bundle])
-  t.strictSame(commandFor({ app: '/s.js' }).reads, [
+  t.strictSame(byPath.filesToRead, [bundle, '/h.js'])
+  t.strictSame(commandFor({ program: 'cat' }).filesToRead, [bundle])
+  t.strictSame(commandFor({ app: '/s.js' }).filesToRead, [
     bundle?.replace(/main\.js$/, 'app.js'),
     '/s.js',
   ])
   const byFd = commandFor({ handler: '/h.js' }, 7)
-  t.strictSame(byFd.reads, ['/proc/self/fd/8', '/h.js'])
+  t.strictSame(byFd.filesToRead, ['/proc/self/fd/8', '/h.js'])
   t.strictSame(byFd.args.slice(-3), ['--preserve-symlinks-main', '/proc/self/fd/7', bundle])
 })
 
