@@ -21,12 +21,7 @@ export function makeStdioBlocking({
     if (primaryPid === undefined) makeBlocking(fd)
     const originalDescriptor = Object.getOwnPropertyDescriptor(process, name)
     const createStream = originalDescriptor?.get
-    if (
-      originalDescriptor === undefined ||
-      createStream === undefined ||
-      !originalDescriptor.configurable
-    )
-      continue
+    if (!originalDescriptor?.configurable || createStream === undefined) continue
     // Node.js sets O_NONBLOCK when it creates the stream, on first use.
     Object.defineProperty(process, name, {
       ...originalDescriptor,
