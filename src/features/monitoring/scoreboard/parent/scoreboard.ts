@@ -86,7 +86,7 @@ export class Scoreboard implements ParentFeature {
     if (hasJournal && process.pipes !== undefined) process.pipes.journal = openJournal(file)
     const settings = {
       ...(hasJournal && { hasJournal }),
-      ...(this.#partSize !== scoreboardFileSize && { scoreboardSize: this.#partSize }),
+      scoreboardSize: this.#partSize,
       ...(isPrimary && { sharedWithWorkers: ['scoreboardFd'] }),
     }
     if (workerOf !== undefined)

@@ -7,6 +7,7 @@ import { type Test, test } from 'tap'
 import {
   entryFileSize,
   readEntry,
+  scoreboardFileSize,
 } from '../../../../../src/features/monitoring/scoreboard/entry.js'
 import { attach } from '../../../../../src/features/monitoring/scoreboard/in-kids.js'
 import {
@@ -26,7 +27,12 @@ function startKid(t: Test, protocol: string, slowAfter?: number) {
   const path = join(shortTempDirectory(t), 'entry')
   writeFileSync(path, Buffer.alloc(entryFileSize))
   const scoreboardFd = openSync(path, 'r+')
-  const settings = { scoreboardFd, slowAfter, serves: { kind: 'handler', protocol } }
+  const settings = {
+    scoreboardFd,
+    scoreboardSize: scoreboardFileSize,
+    slowAfter,
+    serves: { kind: 'handler', protocol },
+  }
   const [serverCount, requestCount] = [serverHooks.length, requestObservers.length]
   t.teardown(() => void requestObservers.splice(requestCount))
   const { parking } = createFakeSlot()

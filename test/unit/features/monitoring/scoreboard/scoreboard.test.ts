@@ -45,8 +45,8 @@ const identity = (number: number) => ({ number, index: number - 1, pid: 100 + nu
 test("Scoreboard: cluster workers share their primary's file, which closes when the last one exits", async (t) => {
   const { scoreboard, spawn, exit } = setUp(t)
   const { fd, settings } = spawn(1, { isPrimary: true })
-  t.strictSame(settings, { sharedWithWorkers: ['scoreboardFd'] })
-  t.strictSame(spawn(8).settings, {})
+  t.strictSame(settings, { scoreboardSize: 2 ** 20, sharedWithWorkers: ['scoreboardFd'] })
+  t.strictSame(spawn(8).settings, { scoreboardSize: 2 ** 20 })
   t.equal(spawn(9, {}, { serves: { kind: 'server' } }).fd, undefined, 'a foreign kid has no file')
   t.equal(spawn(10, { workerOf: 9 }).settings, undefined)
   const spawnWorker = (number: number) => spawn(number, { workerOf: 1 }).settings?.scoreboardOffset
