@@ -1,10 +1,6 @@
 /** A server's request rate and latency over the last seconds, from one sample per second. */
 
-import type {
-  DetailedRequestsReport,
-  RequestsReport,
-} from '../../../../parent/reporting/feature-stats.js'
-import type { FailedAndSlowRequests } from './request-records.js'
+import type { KidStats, RequestsReport } from '../../../../parent/reporting/feature-stats.js'
 import { countResponses, percentile, RequestTotals } from './request-totals.js'
 import type { Scoreboard } from './scoreboard.js'
 
@@ -15,30 +11,25 @@ const maxWindowSeconds = 60
 export class RequestSampler {
   /** The first sample is a zero baseline from before the first request. */
   readonly #samples = [{ at: Date.now(), sums: new RequestTotals() }]
-  /** Each kid's total requests, and its rate in the last second. */
-  #countsByKid = new Map<number, { total: number; perSecond: number }>()
-  #failuresByKid = new Map<number, number>()
-  #requestLog: FailedAndSlowRequests | undefined
+  /** A kid's 5xx responses come from the same sample as its total, so that they can be compared. */
+  #statsByKid = new Map<number, Pick<KidStats, 'requests' | 'failed'>>()
 
   /** Takes a sample. */
   takeSample(scoreboard: Scoreboard): void {
     const currentSums = scoreboard.readTotals()
     // No kid records requests.
     if (currentSums === undefined) return
-    const { sums } = currentSums
-    this.#requestLog = scoreboard.failedAndSlowRequests
+    const { sums, entryByKid } = currentSums
     const timestamp = Date.now()
     const elapsedSeconds = (timestamp - (this.#samples.at(-1)?.at ?? timestamp)) / 1_000
     this.#addSample(timestamp, sums)
-    this.#failuresByKid = currentSums.failuresByKid
-    const previousByKid = this.#countsByKid
-    this.#countsByKid = new Map()
-    for (const [kid, total] of currentSums.countByKid) {
-      const count = total - (previousByKid.get(kid)?.total ?? 0)
-      this.#countsByKid.set(kid, {
-        total,
-        perSecond: elapsedSeconds > 0 ? roundToTenths(count / elapsedSeconds) : 0,
-      })
+    const previousByKid = this.#statsByKid
+    this.#statsByKid = new Map()
+    for (const [kid, entry] of entryByKid) {
+      const total = countResponses(entry)
+      const count = total - (previousByKid.get(kid)?.requests?.total ?? 0)
+      const perSecond = elapsedSeconds > 0 ? roundToTenths(count / elapsedSeconds) : 0
+      this.#statsByKid.set(kid, { requests: { total, perSecond }, failed: entry.failures })
     }
   }
 
@@ -53,13 +44,8 @@ export class RequestSampler {
   }
 
   /** A kid's request counts; undefined if it does not record requests. */
-  countsOfKid(kid: number) {
-    return this.#countsByKid.get(kid)
-  }
-
-  /** A kid's 5xx responses, from the same sample as its total, so that the two can be compared. */
-  failuresOfKid(kid: number): number | undefined {
-    return this.#failuresByKid.get(kid)
+  statsOfKid(kid: number) {
+    return this.#statsByKid.get(kid)
   }
 
   /** The latest totals; undefined if no kid records requests. */
@@ -95,11 +81,6 @@ export class RequestSampler {
       errors5xx: sums.countsByStatusClass[4] ?? 0,
       shareOf5xx: count > 0 ? Math.round((1_000 * errors) / count) / 1_000 : 0,
     }
-  }
-
-  detailedReport(): DetailedRequestsReport | undefined {
-    const figures = this.report()
-    return figures && this.#requestLog && { ...figures, ...this.#requestLog.records }
   }
 }
 

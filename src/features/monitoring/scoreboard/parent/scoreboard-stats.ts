@@ -89,8 +89,9 @@ export class ScoreboardStats implements StatusSource {
 
   serverStats(): ServerStats {
     const { latestTotals } = this.#requestSampler
+    const figures = this.#requestSampler.report()
     return {
-      requests: this.#requestSampler.detailedReport(),
+      requests: figures && { ...figures, ...this.#scoreboard.failedAndSlowRequests.records },
       failedConnections: this.#failedConnections.report,
       keepAliveCloses:
         latestTotals &&
@@ -99,12 +100,11 @@ export class ScoreboardStats implements StatusSource {
   }
 
   kidStats({ number }: KidIdentity): KidStats {
+    const { requests, failed } = this.#requestSampler.statsOfKid(number) ?? {}
     return {
       eventLoop: this.#eventLoops.get(number)?.report,
-      requests: this.#requestSampler.countsOfKid(number),
-      failed:
-        this.#requestSampler.failuresOfKid(number) ??
-        this.#scoreboard.readConnections(number)?.failed,
+      requests,
+      failed: failed ?? this.#scoreboard.readConnections(number)?.failed,
     }
   }
 

@@ -133,22 +133,17 @@ export class Scoreboard implements ParentFeature {
   }
 
   /**
-   * The totals of all kids since startup, and each live kid's counts of requests and failures;
-   * undefined if no kid records requests.
+   * The totals of all kids since startup, and each live kid's entry; undefined if no kid records
+   * requests.
    */
   readTotals() {
     const sums = new RequestTotals().add(this.#exitedTotals).addKeepAliveCloses(this.#exitedTotals)
-    const countByKid = new Map<KidNumber, number>()
-    const failuresByKid = new Map<KidNumber, number>()
+    const entryByKid = new Map<KidNumber, ScoreboardEntry>()
     for (const kid of this.#entryFileByKid.keys()) {
       const entry = this.#addEntryTo(kid, sums)
-      if (entry === undefined) continue
-      countByKid.set(kid, countResponses(entry))
-      failuresByKid.set(kid, entry.failures)
+      if (entry !== undefined) entryByKid.set(kid, entry)
     }
-    return countByKid.size > 0 || countResponses(sums) > 0
-      ? { sums, countByKid, failuresByKid }
-      : undefined
+    return entryByKid.size > 0 || countResponses(sums) > 0 ? { sums, entryByKid } : undefined
   }
 
   /** How all connections since startup have ended; undefined if no kid has counted them. */

@@ -9,6 +9,7 @@ import {
 } from '../../../../../src/features/monitoring/scoreboard/entry.js'
 import { trackRequests } from '../../../../../src/features/monitoring/scoreboard/in-parent.js'
 import { resetRequestCounts } from '../../../../../src/features/monitoring/scoreboard/kid/entry-writer.js'
+import { countResponses } from '../../../../../src/features/monitoring/scoreboard/parent/request-totals.js'
 import type { Scoreboard } from '../../../../../src/features/monitoring/scoreboard/parent/scoreboard.js'
 import type { KidProcess } from '../../../../../src/parent/kids/kid-process.js'
 import type { KidSpec } from '../../../../../src/parent/kids/spawn/kid-spec.js'
@@ -54,7 +55,11 @@ test("Scoreboard: cluster workers share their primary's file, which closes when 
   t.equal(scoreboard.readTotals(), undefined)
 
   publish(fd, new KidEntry().respond(200).respond(200), 2 ** 20)
-  t.strictSame(scoreboard.readTotals()?.countByKid, new Map([[2, 2]]))
+  const entries = [...(scoreboard.readTotals()?.entryByKid ?? [])]
+  t.strictSame(
+    entries.map(([kid, entry]) => [kid, countResponses(entry)]),
+    [[2, 2]],
+  )
   exit(2)
   t.equal(spawnWorker(4), 2 ** 20, 'the free entry is reused')
   t.equal(scoreboard.readEntry(4), undefined, 'and cleared')
