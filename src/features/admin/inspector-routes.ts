@@ -116,11 +116,7 @@ function requireInspection(
 
 async function waitUntilFree(inspector: InspectorAccess, number: number): Promise<void> {
   // The previous client has its response, but the kid may not have closed its inspector yet.
-  for (
-    const deadline = performance.now() + closeTimeoutMs;
-    inspector.isBusy && performance.now() < deadline;
-  ) {
-    await delay(10)
-  }
+  const deadline = performance.now() + closeTimeoutMs
+  while (inspector.isBusy && performance.now() < deadline) await delay(10)
   if (inspector.isBusy) throw new HttpError(409, `kid ${number} is already being inspected`)
 }

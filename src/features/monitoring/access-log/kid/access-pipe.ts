@@ -59,11 +59,8 @@ export class AccessLogPipe {
     this.#flushImmediate = undefined
     clearTimeout(this.#retryTimer)
     this.#retryTimer = undefined
-    for (
-      let nextEntry = this.#queuedChunks[0];
-      nextEntry !== undefined;
-      nextEntry = this.#queuedChunks[0]
-    ) {
+    while (this.#queuedChunks.length > 0) {
+      const nextEntry = this.#queuedChunks[0] as string
       const result = write(this.#fd, this.#buffer, this.#buffer.write(nextEntry, 'latin1'))
       if (result < 0 && errnoName(result) === 'EAGAIN') {
         this.#retryTimer = setTimeout(this.flush, retryDelayMs).unref()

@@ -51,9 +51,7 @@ export class FailedAndSlowRequests {
     mergeRecord(
       this.#slowRecords,
       createRecord(kid, toTimeOfDay(slowest), 1, now),
-      (one, previous) => {
-        return one.lasted >= previous.lasted || one.at - previous.at > groupExpiryMs
-      },
+      (one, previous) => one.lasted >= previous.lasted || one.at - previous.at > groupExpiryMs,
     )
   }
 
