@@ -61,10 +61,11 @@ export function findServerProjects(
 }
 
 function readProject(path: string): Project {
+  const { name } = readPackageJson(path)
   return {
     path,
     realPath: realPathOrSelf(path),
-    packageName: readPackageName(path),
+    packageName: typeof name === 'string' ? name : '',
     hasConfiguration: hasConfiguration(path),
   }
 }
@@ -89,9 +90,4 @@ function realPathOrSelf(path: string): string {
   } catch {
     return path
   }
-}
-
-function readPackageName(directory: string): string {
-  const { name } = readPackageJson(directory)
-  return typeof name === 'string' ? name : ''
 }

@@ -31,34 +31,23 @@ export function buildCanaryReport(
   kids: readonly MeasuredKid[],
 ): CanaryReport | null {
   if (canary === undefined) return null
-  const buildReport = (name: 'new' | 'old') =>
-    buildReleaseReport(
-      canary[name],
-      (fraction) => requests.canaryResponseTime(name, fraction),
-      kids,
-    )
+  const buildReport = (name: 'new' | 'old'): ReleaseReport => {
+    const release = canary[name]
+    const servingKids = kids.filter((kid) => kid.generation === release.generation && isKidUp(kid))
+    const rssValues = servingKids.map(({ rss }) => rss).filter((rss) => rss > 0)
+    const totalRss = rssValues.reduce((sum, rss) => sum + rss, 0)
+    const responseTime = (fraction: number) => {
+      const timeMs = requests.canaryResponseTime(name, fraction)
+      return timeMs === undefined ? null : Math.round(10 * timeMs) / 10
+    }
+    return {
+      ...release,
+      kids: servingKids.length,
+      errorRate: release.errors / Math.max(1, release.requests),
+      p50: responseTime(0.5),
+      p99: responseTime(0.99),
+      rssPerKid: Math.round(totalRss / Math.max(1, rssValues.length)),
+    }
+  }
   return { ...canary, new: buildReport('new'), old: buildReport('old') }
-}
-
-function buildReleaseReport(
-  release: ComparedRelease,
-  percentileOf: (fraction: number) => number | undefined,
-  kids: readonly MeasuredKid[],
-): ReleaseReport {
-  const servingKids = kids.filter((kid) => kid.generation === release.generation && isKidUp(kid))
-  const rssValues = servingKids.map(({ rss }) => rss).filter((rss) => rss > 0)
-  const responseTime = (fraction: number) => {
-    const percentileValue = percentileOf(fraction)
-    return percentileValue === undefined ? null : Math.round(10 * percentileValue) / 10
-  }
-  return {
-    ...release,
-    kids: servingKids.length,
-    errorRate: release.errors / Math.max(1, release.requests),
-    p50: responseTime(0.5),
-    p99: responseTime(0.99),
-    rssPerKid: Math.round(
-      rssValues.reduce((sum, rss) => sum + rss, 0) / Math.max(1, rssValues.length),
-    ),
-  }
 }
