@@ -199,22 +199,17 @@ function isRoutineEvent({ kind, payload }: FeedEvent): boolean {
   return kind === 'spawn' || kind === 'idle' || (kind === 'gone' && payload.code === 0)
 }
 
+const privateFields = ['pid', 'detail', 'label', 'stack', 'message']
+
 /**
  * An event's JSON data. Untrusted clients learn what happened, but not what the server or its
  * clients were doing.
  */
 function eventData({ id, kind, payload }: FeedEvent, full: boolean): object {
   if (full) return { id, kind, ...payload }
-  const {
-    pid: _,
-    detail: __,
-    label: ___,
-    stack: ____,
-    message: _____,
-    reason,
-    ...rest
-  } = payload as Record<string, unknown>
-  return { id, kind, ...rest, ...(kind === 'kill' ? { reason } : {}) }
+  const isPublic = ([name]: [string, unknown]) =>
+    name === 'reason' ? kind === 'kill' : !privateFields.includes(name)
+  return { id, kind, ...Object.fromEntries(Object.entries(payload).filter(isPublic)) }
 }
 
 /** The values of a query parameter that may be repeated or comma-separated. */
