@@ -194,18 +194,15 @@ function renderCursor(): void {
   if (lastFrame === undefined) return
   const { now, series, maxGapMs } = lastFrame
   const moment = now - (cursorAgoMs ?? 0)
+  const cursorPath =
+    cursorAgoMs === undefined ? '' : `M${600 - (cursorAgoMs / chartRangeMs) * 600} 0V100`
   const readings = series.map(({ title, points }, at) => {
     const point = points.findLast(([time]) => time <= moment + 500)
     const isKnown = point && moment - point[0] < maxGapMs
     const text = `${cursorAgoMs === undefined ? '' : `${formatTimestamp(moment)}\u2002`}${isKnown ? formatNumber(point[1]) : '\u2013'}`
     const figure = $('charts').children[at]
     setText(figure?.querySelector('b'), text)
-    figure
-      ?.querySelector('.cursor')
-      ?.setAttribute(
-        'd',
-        cursorAgoMs === undefined ? '' : `M${600 - (cursorAgoMs / chartRangeMs) * 600} 0V100`,
-      )
+    figure?.querySelector('.cursor')?.setAttribute('d', cursorPath)
     return `${title} ${isKnown ? formatNumber(point[1]) : 'unknown'}`
   })
   setAttribute($('charts'), 'aria-valuenow', -Math.round((cursorAgoMs ?? 0) / 1000))
