@@ -6,8 +6,9 @@ import { hasBeenUp } from '../../../core/kids/ending.js'
 import { awaitsSuccessor } from '../../../core/kids/recycling.js'
 import { formatSize } from '../../../options/sizes.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
+import { anonymousBytes, privateBytes } from '../../../system/processes/process-memory.js'
+import { readProcessStat } from '../../../system/processes/stat.js'
 import { ReplacementBackoff } from './backoff.js'
-import { measureKidMemory } from './kid-memory.js'
 import type { LeakGuard } from './leaks/guard.js'
 
 /** Returns the check to run once a second. */
@@ -47,4 +48,21 @@ export function createMaxRssCheck(
       )
     }
   }
+}
+
+/**
+ * The bytes of a kid that count against `limit`: its RSS, or with `privateOnly` its private memory.
+ * Reading that takes the kernel a millisecond, so it is done only if the RSS exceeds the limit.
+ * gVisor lacks that figure, and only root may read it for an undumpable kid. Anonymous memory is
+ * the closest substitute.
+ */
+export function measureKidMemory(
+  pid: number,
+  privateOnly: boolean,
+  limit: number,
+): number | undefined {
+  const residentBytes = readProcessStat(pid)?.rss
+  return privateOnly && residentBytes !== undefined && residentBytes > limit
+    ? (privateBytes(pid) ?? anonymousBytes(pid))
+    : residentBytes
 }

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { limitMemory } from '../../../../../src/features/monitoring/memory/in-parent.js'
-import { measureKidMemory } from '../../../../../src/features/monitoring/memory/kid-memory.js'
+import { measureKidMemory } from '../../../../../src/features/monitoring/memory/max-rss.js'
 import { measureMemory } from '../../../../../src/features/monitoring/memory/memory.js'
 import {
   heapWarning,

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import t from 'tap'
 import { newKid } from '../../../../../src/core/kids/kid-record.js'
 import { newState } from '../../../../../src/core/state.js'
-import { measureKidMemory } from '../../../../../src/features/monitoring/memory/kid-memory.js'
+import { measureKidMemory } from '../../../../../src/features/monitoring/memory/max-rss.js'
 import {
   isLimitedByMemory,
   measureMemory,
