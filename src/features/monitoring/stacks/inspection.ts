@@ -4,13 +4,13 @@
  */
 
 import pTimeout from 'p-timeout'
-import type { KidProcess } from '../../../parent/kids/kid-process.js'
 import { explainUnmetRequirements, probeHost } from '../../../parent/server/degradations.js'
 import { InspectorClient } from '../../../system/processes/inspector-client.js'
 import { inspectorSignal } from '../../../system/processes/inspector-signal.js'
 import { uidOfProcess } from '../../../system/processes/process.js'
 import { findListenerUid } from '../../../system/sockets/listening-user.js'
 import type { InspectorNotices } from './inspector-notices.js'
+import type { SignaledKid } from './kid-stack.js'
 
 /** How long the inspector may take to open. It opens when JavaScript runs, or at the next event. */
 const openTimeoutMs = 2_000
@@ -31,7 +31,7 @@ const closeInspectorScript = `setImmediate(() => setImmediate(() => {
 }))`
 
 export class KidInspector {
-  readonly #kid: Pick<KidProcess, 'pid' | 'signalIfHandled'>
+  readonly #kid: SignaledKid
   readonly inspectorNotices: InspectorNotices
   /**
    * The inspector's last address. It is still open there if the kid's event loop has not turned
@@ -48,10 +48,7 @@ export class KidInspector {
   /** The kid has waited for the parent to disconnect, so another connection would delay its exit. */
   #isKidExiting = false
 
-  constructor(
-    kid: Pick<KidProcess, 'pid' | 'signalIfHandled'>,
-    inspectorNotices: InspectorNotices,
-  ) {
+  constructor(kid: SignaledKid, inspectorNotices: InspectorNotices) {
     this.#kid = kid
     this.inspectorNotices = inspectorNotices
   }

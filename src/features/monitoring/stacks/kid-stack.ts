@@ -33,7 +33,7 @@ interface StackCapture {
   readonly whyUnavailable: string
 }
 
-type SignaledKid = Pick<KidProcess, 'pid' | 'signalIfHandled'>
+export type SignaledKid = Pick<KidProcess, 'pid' | 'signalIfHandled'>
 
 export class KidStack {
   readonly #kid: SignaledKid
