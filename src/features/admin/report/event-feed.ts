@@ -170,8 +170,7 @@ export class EventFeed {
   }
 
   #createEvent(kind: string, payload: object): FeedEvent {
-    const { type: _, ...rest } = payload as { type?: string }
-    return { id: ++this.#lastId, kind, payload: { at: Date.now(), ...rest } }
+    return { id: ++this.#lastId, kind, payload: { at: Date.now(), ...payload } }
   }
 
   #broadcast(entry: FeedEvent): void {
