@@ -15,10 +15,12 @@ import type { KidProcess } from '../../../../../src/parent/kids/kid-process.js'
 import type { KidSpec } from '../../../../../src/parent/kids/spawn/kid-spec.js'
 import { formatMetrics } from '../../../../../src/parent/reporting/metric-rows.js'
 import { FakeClock } from '../../../../support/harness/fake-clock.js'
+import { fakeFiles } from '../../../system/fakes.js'
 import { ScriptedServer } from '../../scripted-server.js'
 import { beginRequest, KidEntry } from './kid-entry.js'
 
-function setUp(t: Test) {
+function setUp(t: Test, limits: string | Error = 'Max file size  unlimited  unlimited  bytes') {
+  fakeFiles(t, { '/proc/self/limits': limits })
   const clock = new FakeClock(t)
   const server = new ScriptedServer()
   const { hooks, stats } = trackRequests(server.view)
@@ -74,6 +76,16 @@ test("Scoreboard: cluster workers share their primary's file, which closes when 
   exit(4)
   t.throws(() => fstatSync(fd), { code: 'EBADF' })
 })
+
+for (const [name, limits, size] of [
+  ['a limit of 256 MiB', `Max file size  ${2 ** 28}  unlimited  bytes`, 2 ** 20],
+  ['a lower limit', `Max file size  ${2 ** 28 - 1}  unlimited  bytes`, 2 ** 16],
+  ['no /proc', new Error('ENOENT'), 2 ** 16],
+] as const) {
+  test(`Scoreboard: with ${name}, a kid's file has ${size} bytes`, async (t) => {
+    t.equal(fstatSync(setUp(t, limits).spawn(1).fd).size, size)
+  })
+}
 
 test('Scoreboard: warm-up requests never enter the totals', async (t) => {
   const { server, scoreboard, spawn, exit } = setUp(t)

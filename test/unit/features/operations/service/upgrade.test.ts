@@ -280,6 +280,13 @@ test('Upgrade: with reloadStep 0 the old kids drain first, and are restarted if 
   t.strictSame(await fail(first), ['parkAndWait', 'restore pid file', 'restartKids'])
   t.strictSame(await fail(await begin()), ['restore pid file'], 'it failed before they drained')
 
+  const canceled = await begin()
+  await hooks.beforeKids()
+  // A park cancels the queued reload, and with it the restart that waits for that reload.
+  const restore = replaceProperties(t, server.reloads.changeQueue, { runAfterQueuedReloads() {} })
+  t.strictSame(await fail(canceled), ['parkAndWait', 'restore pid file'])
+  restore()
+
   server.state = 'parked'
   const whileParked = await begin()
   await hooks.beforeKids()
