@@ -141,6 +141,7 @@ test('required ports', async (t) => {
     ['a canary lacks', ['--kids', '1'], inFirstKid, inFirstKid, ['--canary', '1s']],
     ['the app has never claimed', [...pool, ...listed], 'open(1)', 'open(2)', []],
     ['has another host now', pool, "open(port, '127.0.0.2')", 'open(port)', []],
+    ['was random, and now opens second', single, 'open(0); open(port)', 'open(port); open(0)', []],
     ['a server without the check drops', [...single, '--reload-check', 'off'], both, lacksMain, []],
   ] as const)
     void t.test(`reload: does not wait forever for a port that ${name}`, async (t) => {

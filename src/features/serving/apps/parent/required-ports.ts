@@ -53,7 +53,10 @@ export class RequiredPorts implements ParentFeature, PortGuard {
   beforeChange(isForced: boolean, options?: Options): readonly Port[] {
     const [first = [], ...others] = this.#upKids.map((kid) => this.#portsOf(kid))
     const common = first.filter((port) => others.every((ports) => ports.includes(port)))
-    this.#oldPorts = [...new Set([...common, ...(this.#isRequired ? this.#missing : [])])]
+    // A kid that opens a fixed port first can never get the shared random one, and they may race.
+    const fixed = common.filter((port) => !this.#isRandom(port))
+    const required = fixed.length > 0 ? fixed : common
+    this.#oldPorts = [...new Set([...required, ...(this.#isRequired ? this.#missing : [])])]
     // Only a new parent knows the options of an upgrade.
     this.#isRequired = !isForced && (options === undefined || checksPorts(options))
     this.#firstKid = undefined
@@ -159,6 +162,13 @@ export class RequiredPorts implements ParentFeature, PortGuard {
     // A long canary replaces no kid. It is never instance 0, which alone may open a port.
     if (rollout?.generation !== generation || rollout.canary?.durationMs) return false
     return rollout.settings.reloadStep !== 0 && portWaitMsDuringReload(state) !== undefined
+  }
+
+  /** Whether the app got this port for `listen(0)`. A listener's name is the requested address. */
+  #isRandom(port: Port): boolean {
+    const { options, listeners } = this.#parent
+    const { name = '' } = listeners.find(({ address }) => portOf(address) === port)?.address ?? {}
+    return options.listen.length === 0 && name.endsWith(':0')
   }
 
   get #parent(): ParentView {
