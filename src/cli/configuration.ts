@@ -16,8 +16,7 @@ import {
 import { reservedEnvPattern } from '../options/definitions/processes.js'
 import { MAX_DURATION_MS } from '../options/durations.js'
 import type { OptionValues } from '../options/option-definition.js'
-import type { OptionTexts } from '../options/option-text.js'
-import { flagName, parseOptionText } from '../options/option-text.js'
+import { flagName, type OptionTexts, parseOptionText } from '../options/option-text.js'
 import { parseOptions } from '../options/parse.js'
 import {
   getOptionDefinition,

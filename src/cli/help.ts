@@ -29,7 +29,7 @@ const commandSummaries = [
 /** Returns at most 24 lines. */
 export function shortHelp(): string {
   const formatList = (rows: readonly (readonly [string, string])[]) =>
-    alignColumns(rows.map(([name, meaning]) => [name, meaning])).map((line) => `  ${line}`)
+    alignColumns(rows).map((line) => `  ${line}`)
   return [
     'preforkd [options] --handler FILE          call a function per TCP connection',
     'preforkd [options] SERVER.js [arguments]   run an app that calls listen()',

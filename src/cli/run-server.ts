@@ -133,15 +133,13 @@ export function applyPortVariable(
       ...configuration,
     }
   }
-  if (inheritedListeners.length > 0)
-    return { ...configuration, ...withListenAddresses(configuration, inheritedListeners) }
+  if (inheritedListeners.length > 0) return withListenAddresses(configuration, inheritedListeners)
   const address = `:${port}`
   return {
     startupMessage: {
       event: 'listener.port_variable_used',
       message: `listens at ${address}, because PORT is set and nothing else says where`,
     },
-    ...configuration,
     ...withListenAddresses(configuration, [address]),
   }
 }

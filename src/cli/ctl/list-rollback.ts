@@ -3,8 +3,8 @@
  * release, which is one too far back if it has missed the last deploy.
  */
 
-import { PreforkdError } from '../../common/errors.js'
 import type { SymlinkHistory } from '../../parent/loop/releases.js'
+import { ignoreFailedRequest } from './client.js'
 import type { CommandTarget } from './targets.js'
 
 /** What the decision needs to know about a running server. */
@@ -21,25 +21,19 @@ export interface RollbackCandidate {
 export async function findSkippedInRollback(
   targets: readonly CommandTarget[],
 ): Promise<Map<string, string>> {
-  return chooseSkippedInRollback((await Promise.all(targets.map(fetchCandidate))).flat())
+  // The rollback itself reports what is wrong with a server.
+  const requests = targets.map((target) => fetchCandidate(target).catch(ignoreFailedRequest))
+  return chooseSkippedInRollback((await Promise.all(requests)).filter((each) => each !== undefined))
 }
 
-async function fetchCandidate({
-  name,
-  controlClient,
-}: CommandTarget): Promise<RollbackCandidate[]> {
-  if (controlClient === undefined) return []
-  try {
-    const { canary, generation, release } = await controlClient.getStatus()
-    const { symlinks } = await controlClient.get<{ symlinks: SymlinkHistory[] }>('/configuration')
-    const server = { name, symlinks, hasNextRelease: release?.next !== undefined }
-    if (canary === null || canary.new.generation === generation) return [server]
-    return [{ ...server, trial: canary.durationMs > 0 ? 'canary' : 'check' }]
-  } catch (error) {
-    // The rollback itself reports what is wrong with the server.
-    if (error instanceof PreforkdError) return []
-    throw error
-  }
+async function fetchCandidate(target: CommandTarget): Promise<RollbackCandidate | undefined> {
+  const { name, controlClient } = target
+  if (controlClient === undefined) return undefined
+  const { canary, generation, release } = await controlClient.getStatus()
+  const { symlinks } = await controlClient.get<{ symlinks: SymlinkHistory[] }>('/configuration')
+  const server = { name, symlinks, hasNextRelease: release?.next !== undefined }
+  if (canary === null || canary.new.generation === generation) return server
+  return { ...server, trial: canary.durationMs > 0 ? 'canary' : 'check' }
 }
 
 /** Returns the reason for each server to skip, by name. Pure. */

@@ -37,7 +37,7 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
   const control = await chooseServer(invocation)
   /** A dumb terminal has no cursor control, so frames are printed one after another. */
   const isDumb = process.env.TERM === 'dumb'
-  const hasColour = !isDumb && !process.env.NO_COLOR
+  const hasColors = !isDumb && !process.env.NO_COLOR
   let view: ViewState = initialView
   let report: StatusResponse | undefined
   let samples: readonly StatusSample[] = []
@@ -49,11 +49,7 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
     view = { ...view, ...change }
     if (report === undefined || !ownsTerminal) return
     const { columns = 80, rows = 24 } = stdout
-    const lines = renderScreen({ report, samples, events }, view, {
-      columns,
-      rows,
-      hasColors: hasColour,
-    })
+    const lines = renderScreen({ report, samples, events }, view, { columns, rows, hasColors })
     // Overwrite each line and erase its remainder, because clearing the screen would flicker.
     if (isDumb) stdout.write(`${lines.join('\n')}\n\n`)
     else stdout.write(`\x1b[H${lines.map((line) => `${line}\x1b[K`).join('\r\n')}\x1b[J`)
