@@ -23,10 +23,10 @@ export function createViewCommands(onRequest: (request: ViewRequest) => void): C
     .helpOption('--help', 'Print this help.')
     .argument('[FILE]')
     .option('--out <DIR>', 'Where to write report.html and plots (default: next to the file).')
-    .action((file: string | undefined, _: unknown, command: Command) => {
+    .action((_file: unknown, _flags: unknown, command: Command) => {
       onRequest({
         subcommand: 'report',
-        file: singleArgument(file, command.args, 'report', 'a results file'),
+        file: singleArgument(command, 'a results file'),
         out: readFlag(command, 'out'),
       })
     })
@@ -46,10 +46,10 @@ it has only one child. vol/s and invol/s are voluntary and involuntary context s
 each wakeup counts as a voluntary one. CPU is relative to one core. delay is the time spent runnable
 but waiting for a core. Showing the queues of another user's processes requires root. Linux only.`,
     )
-    .action((pid: string | undefined, _: unknown, command: Command) => {
+    .action((_pid: unknown, _flags: unknown, command: Command) => {
       onRequest({
         subcommand: 'watch',
-        pid: singleArgument(pid, command.args, 'watch', 'the pid of a server'),
+        pid: singleArgument(command, 'the pid of a server'),
         seconds: readFlag(command, 'seconds'),
       })
     })
@@ -65,16 +65,12 @@ export function readFlag<Name extends keyof HerdFlags>(
 }
 
 /**
- * Returns the only argument of the subcommand `name`.
+ * Returns the only argument of a subcommand.
  * @throws UsageError
  */
-export function singleArgument(
-  value: string | undefined,
-  args: readonly string[],
-  name: string,
-  description: string,
-) {
-  if (value === undefined) throw new UsageError(`herd ${name} requires ${description}`)
-  if (args.length > 1) throw new UsageError(`unexpected argument ${JSON.stringify(args[1])}`)
+export function singleArgument(command: Command, description: string): string {
+  const [value, extra] = command.args
+  if (value === undefined) throw new UsageError(`herd ${command.name()} requires ${description}`)
+  if (extra !== undefined) throw new UsageError(`unexpected argument ${JSON.stringify(extra)}`)
   return value
 }

@@ -40,15 +40,12 @@ The server may be written in any language. It gets fewer than 600 connections,
 at most 64 at a time, within 15 s. Run this as the server's user or as root.
 Without --strict, every verdict exits with 0. Linux only.`,
     )
-    .action(
-      (address: string | undefined, flags: Omit<HerdTestFlags, 'address'>, command: Command) => {
-        const description = 'the address of a server, such as http://localhost:8000/'
-        onFlags({
-          ...flags,
-          json: readFlag(command, 'json'),
-          out: readFlag(command, 'out'),
-          address: singleArgument(address, command.args, 'test', description),
-        })
-      },
-    )
+    .action((_address: unknown, flags: Omit<HerdTestFlags, 'address'>, command: Command) => {
+      onFlags({
+        ...flags,
+        json: readFlag(command, 'json'),
+        out: readFlag(command, 'out'),
+        address: singleArgument(command, 'the address of a server, such as http://localhost:8000/'),
+      })
+    })
 }
