@@ -127,16 +127,12 @@ class LabRun {
         const line = await measureStrategy(herd, this.#client, params, this.#signal)
         this.#callbacks.onResultLine(line)
       }
-      if (this.#needsTimeline(strategy, kids)) {
+      if (kids === this.#options.kids[0] && !this.#timelinesRecorded.has(strategy)) {
         this.#timelinesRecorded.add(strategy)
         this.#callbacks.onResultLine(await recordTimeline(herd, strategy, this.#signal))
       }
     } finally {
       await herd.stop()
     }
-  }
-
-  #needsTimeline(strategy: StrategyName, kids: number): boolean {
-    return kids === this.#options.kids[0] && !this.#timelinesRecorded.has(strategy)
   }
 }

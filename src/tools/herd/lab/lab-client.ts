@@ -7,7 +7,7 @@ import { performance } from 'node:perf_hooks'
 import { close, connect, poll, read, resetOnClose, writeText } from '../../../system/descriptors.js'
 import { negatedErrno } from '../../../system/errno.js'
 import { setParentDeathSignal } from '../../../system/processes/process.js'
-import { type ArrivalSchedule, createArrivals } from '../statistics/arrivals.js'
+import { createArrivals } from '../statistics/arrivals.js'
 import { BurstRecorder } from '../statistics/bursts.js'
 import { LatencyHistogram } from '../statistics/histogram.js'
 import { seededRandom } from '../statistics/random.js'
@@ -44,12 +44,7 @@ export function generateLoad(load: LabLoad): LabLoadResult {
   const latencies = new LatencyHistogram()
   const cpu = process.cpuUsage()
   const startedAt = nowUs()
-  const arrivals: ArrivalSchedule = createArrivals(
-    load.arrivals,
-    startedAt,
-    load.durationMs * 1000,
-    random,
-  )
+  const arrivals = createArrivals(load.arrivals, startedAt, load.durationMs * 1000, random)
   const bursts = new BurstRecorder(load.arrivals.kind === 'burst' ? load.arrivals.size : 0)
   const buffer = Buffer.alloc(512)
   let answeredCount = 0
@@ -109,9 +104,10 @@ export function generateLoad(load: LabLoad): LabLoadResult {
       if (!connection.isHeavy || load.heavyFraction === 1)
         latencies.add(now - connection.scheduledAt)
       bursts.recordReply(connection.scheduledAt, now)
-    } else if (bytes === 0) end(connection, connection.isAnswered)
-    // Some servers close with an RST after the response, which is not a failure.
-    else if (bytes !== EAGAIN) end(connection, connection.isAnswered)
+    } else if (bytes !== EAGAIN) {
+      // Some servers close with an RST after the response, which is not a failure.
+      end(connection, connection.isAnswered)
+    }
   }
 
   const checkTimeouts = (now: number) => {
@@ -148,7 +144,7 @@ export function generateLoad(load: LabLoad): LabLoadResult {
   const elapsedUs = nowUs() - startedAt
   const { user, system } = process.cpuUsage(cpu)
   return {
-    answeredCount: answeredCount,
+    answeredCount,
     failedCount,
     seconds: elapsedUs / 1e6,
     latencyUs: latencies.percentiles,

@@ -99,13 +99,11 @@ function parseList<T extends string>(
   const names = text.split(',').map((name) => name.trim())
   const unknownName = names.find((name) => !(known as readonly string[]).includes(name))
   if (unknownName !== undefined) {
-    const knownNamesText = known.join(', ')
     throw new UsageError(
-      `unknown ${noun} ${JSON.stringify(unknownName)} in ${flag}: expected one of ${knownNamesText}`,
+      `unknown ${noun} ${JSON.stringify(unknownName)} in ${flag}: expected one of ${known.join(', ')}`,
     )
   }
-  const requestedNames = new Set(names)
-  return known.filter((name) => requestedNames.has(name))
+  return known.filter((name) => names.includes(name))
 }
 
 function parseKidCounts(text: string): number[] {

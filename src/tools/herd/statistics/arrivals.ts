@@ -42,29 +42,29 @@ class ClosedLoopArrivals implements ArrivalSchedule {
   /**
    * When each idle client reconnects, earliest first. All wait equally long, except after failures.
    */
-  readonly #burstDueTime: number[]
+  readonly #dueTimes: number[]
   readonly #gapUs: number
   readonly #endTime: number
 
   constructor(clients: number, gap: number, start: number, end: number) {
-    this.#burstDueTime = new Array<number>(clients).fill(start)
+    this.#dueTimes = new Array<number>(clients).fill(start)
     this.#gapUs = gap
     this.#endTime = end
   }
 
   nextDueTime(): number {
-    const dueTime = this.#burstDueTime[0]
+    const dueTime = this.#dueTimes[0]
     return dueTime === undefined || dueTime >= this.#endTime ? Number.POSITIVE_INFINITY : dueTime
   }
 
   takeDueArrival(now: number): number {
-    this.#burstDueTime.shift()
+    this.#dueTimes.shift()
     // A closed loop has no fixed schedule, so a connection is never behind.
     return now
   }
 
   onConnectionEnded(now: number, ok: boolean): void {
-    this.#burstDueTime.push(now + (ok ? this.#gapUs : Math.max(this.#gapUs, failureDelayUs)))
+    this.#dueTimes.push(now + (ok ? this.#gapUs : Math.max(this.#gapUs, failureDelayUs)))
   }
 }
 
@@ -72,13 +72,13 @@ class PoissonArrivals implements ArrivalSchedule {
   readonly #ratePerSecond: number
   readonly #endTime: number
   readonly #random: () => number
-  #burstDueTime: number
+  #dueTime: number
 
   constructor(rate: number, start: number, end: number, random: () => number) {
     this.#ratePerSecond = rate
     this.#endTime = end
     this.#random = random
-    this.#burstDueTime = start + this.#gapUs()
+    this.#dueTime = start + this.#gapUs()
   }
 
   #gapUs(): number {
@@ -86,12 +86,12 @@ class PoissonArrivals implements ArrivalSchedule {
   }
 
   nextDueTime(): number {
-    return this.#burstDueTime >= this.#endTime ? Number.POSITIVE_INFINITY : this.#burstDueTime
+    return this.#dueTime >= this.#endTime ? Number.POSITIVE_INFINITY : this.#dueTime
   }
 
   takeDueArrival(): number {
-    const dueTime = this.#burstDueTime
-    this.#burstDueTime += this.#gapUs()
+    const dueTime = this.#dueTime
+    this.#dueTime += this.#gapUs()
     return dueTime
   }
 
@@ -117,12 +117,10 @@ class BurstArrivals implements ArrivalSchedule {
   }
 
   nextDueTime(): number {
+    if (this.#remainingInBurst === 0) return Number.POSITIVE_INFINITY
     // Always complete a burst that has started, even after the end of the load.
-    if (this.#remainingInBurst > 0 && this.#remainingInBurst < this.#burstSize)
-      return this.#burstDueTime
-    if (this.#remainingInBurst === 0 || this.#burstDueTime >= this.#endTime)
-      return Number.POSITIVE_INFINITY
-    return this.#burstDueTime
+    const isDue = this.#remainingInBurst < this.#burstSize || this.#burstDueTime < this.#endTime
+    return isDue ? this.#burstDueTime : Number.POSITIVE_INFINITY
   }
 
   takeDueArrival(now: number): number {
