@@ -99,10 +99,7 @@ function formatGroup(
 ): string {
   const [{ shape, kids }] = group as [MeasurementGroup]
   const shapeDescription = loadShapes.find(({ name }) => name === shape)?.description
-  const kinds = [
-    group.filter(({ kind }) => kind === 'lab'),
-    group.filter(({ kind }) => kind === 'server'),
-  ]
+  const kinds = ['lab', 'server'].map((kind) => group.filter((cell) => cell.kind === kind))
   return [
     `${shape}, ${pluralize(kids, 'kid')}: ${shapeDescription}`,
     // Separate tables, because the overhead of Node.js exceeds the differences between the lab's
@@ -160,7 +157,6 @@ function buildColumns(
 /** Formats the sweep with one row per strategy and one column per kid count. */
 function formatSweep(group: readonly MeasurementGroup[]): string {
   const sizes = [...new Set(group.map(({ kids }) => kids))].sort((a, b) => a - b)
-  const rows = [...new Set(group.map(({ strategy }) => strategy))]
   const findCell = (strategy: string, kids: number) =>
     group.find((cell) => cell.strategy === strategy && cell.kids === kids)
   const columns: GroupColumn[] = [
@@ -173,10 +169,9 @@ function formatSweep(group: readonly MeasurementGroup[]): string {
       },
     })),
   ]
-  const firstCells = rows.map(
-    (strategy) => group.find((cell) => cell.strategy === strategy) as MeasurementGroup,
-  )
-  return `sweep: switches per connection, kids and parent together, one connection at a time\n${indentedTable(columns, firstCells)}`
+  // A row needs only the strategy, so any of its cells can stand for it.
+  const rows = [...new Map(group.map((cell) => [cell.strategy, cell])).values()]
+  return `sweep: switches per connection, kids and parent together, one connection at a time\n${indentedTable(columns, rows)}`
 }
 
 function indentedTable(

@@ -46,18 +46,14 @@ export function describeMissingMeasurements(
     const sizes = sweep.filter((cell) => cell.strategy === strategy).map(({ kids }) => kids)
     return sizes.length > 0 && !sizes.includes(MAX_LAB_KIDS)
   })
-  const notes = [
-    ...(shortSweeps.length === 0
-      ? []
-      : [`The sweep ended before ${MAX_LAB_KIDS} kids: ${shortSweeps.join(', ')}.`]),
-    ...(unmeasuredStrategies.length === 0
-      ? []
-      : [`Not measured, because the run ${cause}: ${unmeasuredStrategies.join(', ')}.`]),
-    ...(incompleteStrategies.length === 0
-      ? []
-      : [`Measured in fewer than ${options.rounds} rounds: ${incompleteNames}.`]),
-    ...(shapes.length === 0 ? [] : [`Nothing was measured under ${shapes.join(', ')}.`]),
-  ]
+  const notes: string[] = []
+  if (shortSweeps.length > 0)
+    notes.push(`The sweep ended before ${MAX_LAB_KIDS} kids: ${shortSweeps.join(', ')}.`)
+  if (unmeasuredStrategies.length > 0)
+    notes.push(`Not measured, because the run ${cause}: ${unmeasuredStrategies.join(', ')}.`)
+  if (incompleteStrategies.length > 0)
+    notes.push(`Measured in fewer than ${options.rounds} rounds: ${incompleteNames}.`)
+  if (shapes.length > 0) notes.push(`Nothing was measured under ${shapes.join(', ')}.`)
   if (notes.length > 0) return notes
   // What remains is a run that ended within its only round, or between two kid counts.
   const plannedUnits = planUnits({ ...options, strategies: expectedStrategies, rounds: 1 })

@@ -72,15 +72,14 @@ function renderMachineInfo({
   options,
 }: RunLine): string {
   const memory = `${formatNumber(machine.memoryBytes / 1024 ** 3)} GiB`
-  const facts: [string, string][] = [
+  return renderFacts([
     ['machine', `${machine.cores} cores, ${machine.cpu}, ${memory}`],
     ['kernel', kernel],
     ['Node.js', node],
     ['preforkd', commit === null ? version : `${version}, commit ${commit}`],
     ['started', startedAt],
     ['rounds', `${options.rounds} of ${formatNumber(options.seconds)} s`],
-  ]
-  return renderFacts(facts)
+  ])
 }
 
 /** Renders a warning if the run is incomplete. */
