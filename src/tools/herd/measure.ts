@@ -19,7 +19,7 @@ import { downsample, type QueueSample } from './queue-samples.js'
 import type { MeasurementLine, PerConnection } from './results.js'
 import { maxOtherProcessesCpuShare } from './show/noisy-machine.js'
 import { measureFairness } from './statistics/fairness.js'
-import { roundTo } from './statistics/statistics.js'
+import { roundTo, sum } from './statistics/statistics.js'
 import { type StrategyName, strategyByName } from './strategies.js'
 
 /** The parameters of one measurement. */
@@ -233,7 +233,7 @@ export function collectWarnings(stats: {
   readonly shape?: ShapeName
 }): string[] {
   const { overflows, drops, saturated, answered, failed, accepted, others } = stats
-  const total = accepted.reduce((sum, count) => sum + count, 0)
+  const total = sum(accepted)
   const warnings: string[] = []
   if (answered === 0) warnings.push('No connection was answered.')
   if (failed > 0) warnings.push(`${failed} connections failed.`)
@@ -244,7 +244,7 @@ export function collectWarnings(stats: {
     warnings.push(
       `Other programs used ${Math.round(others * 100)} % of all cores: trust the counts, not the times.`,
     )
-  if (answered > 0 && total !== answered + failed && failed === 0)
+  if (answered > 0 && failed === 0 && total !== answered)
     warnings.push(`Kids accepted ${total} connections, but the client completed ${answered}.`)
   // The sweep does not report the distribution.
   if (stats.shape !== 'sweep' && total > 0 && total < 20 * accepted.length)

@@ -1,7 +1,7 @@
 /** Estimates what one connection adds to the idle activity of a server's processes. Pure. */
 
 import { seededRandom } from '../statistics/random.js'
-import { percentile } from '../statistics/statistics.js'
+import { percentile, sum } from '../statistics/statistics.js'
 
 /** What a thread, or all threads of a process, did. A wakeup is a voluntary context switch. */
 export interface Activity {
@@ -152,10 +152,6 @@ function subtractIdle({ loaded, idle }: Probe, pid: number, key: keyof Activity)
 function trimmedMean(costs: number[]): number {
   const trimmed = Math.floor(costs.length * trimmedFraction)
   return Math.max(0, mean(costs.sort((a, b) => a - b).slice(trimmed, costs.length - trimmed)))
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0)
 }
 
 function mean(values: readonly number[]): number {

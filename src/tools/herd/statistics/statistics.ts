@@ -1,4 +1,8 @@
-/** Medians, percentiles and ranges, for everything that reports measurements. */
+/** Sums, medians, percentiles and ranges, for everything that reports measurements. */
+
+export function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0)
+}
 
 /** The quantile `p` (0 to 1) of the values; NaN if there are none. */
 export function percentile(values: readonly number[], p: number): number {

@@ -4,6 +4,7 @@ import { UsageError } from '../../../common/errors.js'
 import { pluralize } from '../../../common/format.js'
 import { countQueuedInKids } from '../../../core/listeners/newest-first.js'
 import type { CoreSettings } from '../../../core/settings.js'
+import { sum } from '../../herd/statistics/statistics.js'
 import type { HandlerPhase, SimulatedRequest } from '../client.js'
 import { Clock } from '../clock.js'
 import { SimulatedServer, type SimulationEnvironment } from '../server.js'
@@ -144,12 +145,11 @@ export function runScenario(scenario: Scenario): SimulationResult {
   for (let until = startTime; ; until += sampleIntervalMs) {
     clock.run(until)
     const runningKids = kidsUp()
-    const takenSlots = sumOf(runningKids, ({ scheduler }) => scheduler.activeConnectionCount)
-    const waitingCount = sumOf(
-      servers,
-      (server) => server.totalBacklogLength + countQueuedInKids(server.parent.state),
+    const takenSlots = sum(runningKids.map(({ scheduler }) => scheduler.activeConnectionCount))
+    const waitingCount = sum(
+      servers.map((server) => server.totalBacklogLength + countQueuedInKids(server.parent.state)),
     )
-    const usedNow = sumOf(servers, ({ machine }) => machine.usedCpuMs)
+    const usedNow = sum(servers.map(({ machine }) => machine.usedCpuMs))
     if (generator.arrivedCount <= warmUpCount) [usedBefore, measuredFrom] = [usedNow, until]
     if (generator.finishedAt === never || snapshots.length === 0) {
       snapshots.push({
@@ -165,8 +165,8 @@ export function runScenario(scenario: Scenario): SimulationResult {
   const countedSnapshots = snapshots.filter(
     ({ atSeconds }) => atSeconds * 1_000 + startTime > measuredFrom,
   )
-  const totalSlots = sumOf(countedSnapshots, ({ kidsUp }) => kidsUp * settings.slots)
-  const totalUsedSlots = sumOf(countedSnapshots, ({ usedSlots }) => usedSlots)
+  const totalSlots = sum(countedSnapshots.map(({ kidsUp }) => kidsUp * settings.slots))
+  const totalUsedSlots = sum(countedSnapshots.map(({ usedSlots }) => usedSlots))
   return {
     arrivedCount: load.count - warmUpCount,
     unservedCount: load.count - warmUpCount - waits.length,
@@ -181,10 +181,6 @@ export function runScenario(scenario: Scenario): SimulationResult {
       end > measuredFrom ? (used - usedBefore) / (end - measuredFrom) / (cores * hostCount) : 0,
     samples: snapshots,
   }
-}
-
-function sumOf<Item>(items: readonly Item[], value: (item: Item) => number): number {
-  return items.reduce((sum, item) => sum + value(item), 0)
 }
 
 /** Connects the clients of a load at their arrival times. */
