@@ -44,14 +44,9 @@ export class SimulatedPipe {
 
   /** The number of complete lines in the pipe. */
   get lineCount(): number {
+    const text = this.bufferedText
     let count = 0
-    for (
-      let end = this.bufferedText.indexOf('\n');
-      end !== -1;
-      end = this.bufferedText.indexOf('\n', end + 1)
-    ) {
-      count++
-    }
+    for (let end = text.indexOf('\n'); end !== -1; end = text.indexOf('\n', end + 1)) count++
     return count
   }
 }

@@ -82,7 +82,7 @@ export async function buildScenario(
   cwd: string,
   readConfiguration: ReadConfiguration,
 ): Promise<Scenario> {
-  const cores = parseIntegerFlag(flagValues, 'cores', availableParallelism(), 1_024)
+  const cores = parseCoreCount(flagValues)
   const hostCount = parseHostCount(flagValues)
   const load = parseLoad(flagValues)
   const kidStartupCpuMs = parseTime(flagValues.kidStarts ?? simulateDefaults.kidStarts)
@@ -124,8 +124,12 @@ export async function buildScenario(
   }
 }
 
-export function parseHostCount(flagValues: FlagValues): number {
-  return parseIntegerFlag(flagValues, 'hosts', 1, 100)
+function parseCoreCount({ cores }: FlagValues): number {
+  return cores === undefined ? availableParallelism() : parseInteger('--cores', cores, 1, 1_024)
+}
+
+export function parseHostCount({ hosts = '1' }: FlagValues): number {
+  return parseInteger('--hosts', hosts, 1, 100)
 }
 
 function parseBalanceAlgorithm({ balance = 'round-robin' }: FlagValues): BalanceAlgorithm {
@@ -154,18 +158,9 @@ function parseLoad(flagValues: FlagValues): SimulatedLoad {
     block === undefined
       ? parseServiceModel(service)
       : withBlockingRequests(parseServiceModel(service), block)
-  const clients = parseIntegerFlag(
-    flagValues,
-    'clients',
-    Number(simulateDefaults.clients),
-    10_000_000,
-  )
-  return poissonLoad(
-    parseRate(rate),
-    work,
-    clients,
-    parseIntegerFlag(flagValues, 'seed', 1, 2 ** 31 - 1),
-  )
+  const { clients = simulateDefaults.clients, seed = simulateDefaults.seed } = flagValues
+  const count = parseInteger('--clients', clients, 1, 10_000_000)
+  return poissonLoad(parseRate(rate), work, count, parseInteger('--seed', seed, 1, 2 ** 31 - 1))
 }
 
 async function readServerOptions(
@@ -187,14 +182,4 @@ async function readServerOptions(
     optionTexts: new Map([...handlerEntries, ...explicitFlags]),
   } as const
   return (await readConfiguration(serverFlags, {}, cwd)).explicitOptions
-}
-
-function parseIntegerFlag(
-  flagValues: FlagValues,
-  name: string,
-  defaultValue: number,
-  max: number,
-): number {
-  const text = flagValues[name]
-  return text === undefined ? defaultValue : parseInteger(flagName(name), text, 1, max)
 }

@@ -17,8 +17,7 @@ const labelLayout = { begin: 334, letter: 7 }
 
 /** Returns the content of the SVG file. */
 export function renderChart(rows: readonly ResultRow[]): string {
-  const plots = [drawWaitTimePlot(rows), drawKidCountPlot(rows)]
-  const [first, second] = plots as [Plot, Plot]
+  const [first, second] = [drawWaitTimePlot(rows), drawKidCountPlot(rows)]
   const lowerPlot = renderElement(
     'g',
     { transform: `translate(0 ${first.height})` },
@@ -31,7 +30,7 @@ export function renderChart(rows: readonly ResultRow[]): string {
       first.width,
       ...rows.map(({ name }) => labelLayout.begin + labelLayout.letter * (name.length + 1)),
     ),
-    description: plots.map(({ description }) => description).join(' '),
+    description: `${first.description} ${second.description}`,
     height: first.height + second.height,
     body: first.body + lowerPlot,
   }

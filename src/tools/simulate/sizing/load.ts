@@ -46,11 +46,9 @@ export function poissonLoad(
     *arrivals() {
       // Use separate generators, so that the arrival times do not depend on the service times.
       const [arrivalRandom, serviceRandom] = [seededRandom(seed), seededRandom(seed + 1_000_003)]
-      for (
-        let [left, offsetMs] = [count, gap(arrivalRandom)];
-        left > 0;
-        left--, offsetMs += gap(arrivalRandom)
-      ) {
+      let offsetMs = 0
+      for (let i = 0; i < count; i++) {
+        offsetMs += gap(arrivalRandom)
         yield { offsetMs, handlerPhases: work(serviceRandom) }
       }
     },
