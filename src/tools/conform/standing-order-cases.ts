@@ -25,20 +25,19 @@ async function sendStandingOrder(
   { waiting = 0, count = 1, after = (): string => '' } = {},
 ): Promise<AnsweredOrder | undefined> {
   const heldClients = [await acceptSilentClient(harness)]
-  const canPark = await harness.parksConnections()
-  while (!canPark && !harness.kid.isBusy) heldClients.push(await acceptSilentClient(harness))
-  if (!canPark) for (let i = 0; i < waiting; i++) await harness.connect()
   const finishOpenClients = async () => {
     for (const heldClient of heldClients) await harness.completeRequests(heldClient)
   }
-  if (!canPark) {
-    return harness.sendOrder({ standing: true, count }, async (line) => {
-      await harness.kid.send(line + after())
-      await finishOpenClients()
-    })
+  if (await harness.parksConnections()) {
+    await finishOpenClients()
+    return undefined
   }
-  await finishOpenClients()
-  return undefined
+  while (!harness.kid.isBusy) heldClients.push(await acceptSilentClient(harness))
+  for (let i = 0; i < waiting; i++) await harness.connect()
+  return harness.sendOrder({ standing: true, count }, async (line) => {
+    await harness.kid.send(line + after())
+    await finishOpenClients()
+  })
 }
 
 const slotsNeverFilledRemark = 'it parks its connections, so it is never full'
