@@ -145,9 +145,7 @@ function describeRequiredOptions(
 ): string {
   return Object.entries(options)
     .map(([name, values]) =>
-      values === 'any'
-        ? name
-        : `${name} ${values.map((value) => describeValue(value)).join(' or ')}`,
+      values === 'any' ? name : `${name} ${values.map(describeValue).join(' or ')}`,
     )
     .join(' and ')
 }

@@ -1,7 +1,7 @@
 /** Parses the option `trustedProxies`, and checks each connection's peer against it. */
 
 import { BlockList, isIP, isIPv4 } from 'node:net'
-import { UsageError } from '../common/errors.js'
+import { throwUsageErrorIf } from '../common/errors.js'
 
 /** The peers that may supply a client address. */
 export interface TrustedProxies {
@@ -9,9 +9,6 @@ export interface TrustedProxies {
   /** Whether peers of Unix sockets are trusted. */
   readonly trustsUnixPeers: boolean
 }
-
-/** The valid entries, for error messages. */
-const expectedEntriesDescription = 'addresses, networks such as 10.0.0.0/8, loopback or unix'
 
 /**
  * Parses a list of addresses (`10.0.0.1`, `::1`), networks (`10.0.0.0/8`), `unix` (peers of Unix
@@ -38,20 +35,16 @@ export function parseTrustedProxies(
 
 function addNetwork(addresses: BlockList, entry: string, optionName: string): void {
   const [address = '', prefix, ...rest] = entry.split('/')
-  // A zone (fe80::1%eth0) means nothing on another machine, and BlockList would ignore it.
-  if (isIP(address) === 0 || address.includes('%') || rest.length > 0)
-    throwInvalidEntry(entry, optionName)
   const [family, bits] = isIPv4(address) ? (['ipv4', 32] as const) : (['ipv6', 128] as const)
   const prefixLength = prefix ?? `${bits}`
-  if (!/^(0|[1-9]\d{0,2})$/.test(prefixLength) || Number(prefixLength) > bits)
-    throwInvalidEntry(entry, optionName)
-  addresses.addSubnet(address, Number(prefixLength), family)
-}
-
-function throwInvalidEntry(entry: string, optionName: string): never {
-  throw new UsageError(
-    `${optionName} must contain only ${expectedEntriesDescription}, not ${JSON.stringify(entry.slice(0, 100))}`,
+  // A zone (fe80::1%eth0) means nothing on another machine, and BlockList would ignore it.
+  const isValidAddress = isIP(address) !== 0 && !address.includes('%')
+  const isValidPrefix = /^(0|[1-9]\d{0,2})$/.test(prefixLength) && Number(prefixLength) <= bits
+  throwUsageErrorIf(
+    !isValidAddress || !isValidPrefix || rest.length > 0,
+    `${optionName} must contain only addresses, networks such as 10.0.0.0/8, loopback or unix, not ${JSON.stringify(entry.slice(0, 100))}`,
   )
+  addresses.addSubnet(address, Number(prefixLength), family)
 }
 
 /** The real addresses of a connection, as on a `net.Socket`. */
