@@ -85,10 +85,8 @@ export function createControlRoutes(
       if (node !== null && !/^\/[^\0]+$/.test(node))
         throw new HttpError(400, 'node must be an absolute path')
       const update = node === null ? undefined : { node, variables: parseVariables(body || '{}') }
-      if (parseReloadMode(query).force) service.forceNextUpgrade()
-      await respondConflictOnFailure(() =>
-        update ? service.upgradeWith(update) : service.upgrade(),
-      )
+      const { force = false } = parseReloadMode(query)
+      await respondConflictOnFailure(() => service.upgradeWith(update, force))
       return { body: { ok: true, warnings: listWarnings(service.warnings()) } }
     },
     '/park': () => {

@@ -60,9 +60,8 @@ export interface ServerService {
   rollback(): Promise<RollbackResult>
   stop(options: { graceful: boolean }): Promise<void>
   upgrade(): Promise<void>
-  upgradeWith(environment: UpgradeEnvironment): Promise<void>
-  /** Lets the next upgrade drop ports. */
-  forceNextUpgrade(): void
+  /** Like `upgrade`, with another Node.js and further variables. If forced, it may drop ports. */
+  upgradeWith(environment: UpgradeEnvironment | undefined, isForced: boolean): Promise<void>
   /** Whether `preforkd ctl upgrade` can reach this server, and would not be refused. */
   canUpgrade(): boolean
   /** What the last reload or upgrade could not apply. */

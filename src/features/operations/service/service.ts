@@ -250,7 +250,20 @@ export class Service {
    * An upgrade waits for a reload in progress.
    */
   upgrade(): Promise<void> {
+    return this.upgradeWith(undefined, false)
+  }
+
+  /** See `ServerService.upgradeWith`. @internal */
+  upgradeWith(environment: UpgradeEnvironment | undefined, isForced: boolean): Promise<void> {
     const { changeQueue } = this.#server.reloads
+    // If they were merged, one caller would lose its force, or the other its check of the ports.
+    if (isForced !== this.#upgrade.isNextForced) {
+      const reason = `a later upgrade ${isForced ? 'with' : 'without'} --force replaced this one`
+      changeQueue.rejectQueued('upgrade', new UsageError(reason))
+      this.#pendingUpgrade = undefined
+    }
+    this.#upgrade.isNextForced = isForced
+    this.#pendingUpgrade = environment ?? this.#pendingUpgrade
     if (changeQueue.isPending('reload'))
       this.#server.log.info(
         { event: 'upgrade.waiting' },
@@ -269,17 +282,6 @@ export class Service {
       ]
       return this.#upgrade.run(this.configFiles(), this.#pidFile, update)
     })
-  }
-
-  /** Like `upgrade`, with another Node.js and further variables. @internal */
-  upgradeWith(environment: UpgradeEnvironment): Promise<void> {
-    this.#pendingUpgrade = environment
-    return this.upgrade()
-  }
-
-  /** See `ServerService.forceNextUpgrade`. @internal */
-  forceNextUpgrade(): void {
-    this.#upgrade.isNextForced = true
   }
 
   /** See `ServerService.canUpgrade`. @internal */

@@ -128,7 +128,7 @@ test("control routes: an upgrade does not report an earlier reload's release and
   const { server, call } = setUp(t)
   Object.assign(server, {
     lastReload: { release: '/earlier', check: { verdict: 'passed' } },
-    service: { upgrade: async () => {}, warnings: () => [] },
+    service: { upgradeWith: async () => {}, warnings: () => [] },
   })
   t.equal(await call('/upgrade'), ok)
 })
@@ -170,7 +170,7 @@ test('control routes: a bad request is refused with its cause', async (t) => {
 test('control routes: a failed operation gets a 409, and every request is logged', async (t) => {
   const { server, call } = setUp(t)
   const fail = (...args: unknown[]) => Promise.reject(new Error(JSON.stringify(args)))
-  server.service = { reload: fail, reloadWithEnvironment: fail, rollback: fail, upgrade: fail }
+  server.service = { reload: fail, reloadWithEnvironment: fail, rollback: fail, upgradeWith: fail }
   t.equal(await call('/reload?force=yes'), '409 [{"force":true,"strict":false}]')
   t.equal(
     await call('/environment', { body: '{"A":"b"}' }),

@@ -260,6 +260,22 @@ test('Service: a stop aborts an upgrade, and keeps the pid file until the new pa
   t.strictSame([running.outcome, existsSync(`${pidFile}.old`)], ['resolved', false])
 })
 
+test('Service: a forced upgrade and an ordinary one are never merged', async (t) => {
+  const { server, service } = createService(t)
+  server.hold('queue')
+  const callsOfUpgrade = (isForced: boolean) => {
+    void service.upgradeWith(undefined, isForced)
+    return server.takeCalls()
+  }
+  t.strictSame([false, false, true, true, false].map(callsOfUpgrade), [
+    [],
+    [],
+    ['rejectQueued a later upgrade with --force replaced this one'],
+    [],
+    ['rejectQueued a later upgrade without --force replaced this one'],
+  ])
+})
+
 test('Service: passes commands on to its server', async (t) => {
   const { server, service } = createService(t)
   service.resize(-1)

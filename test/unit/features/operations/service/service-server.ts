@@ -29,6 +29,7 @@ export class ServiceServer extends ScriptedServer {
   readonly reloads = {
     changeQueue: {
       isPending: (kind: string) => this.pending.has(kind),
+      rejectQueued: (_kind: string, reason: Error) => this.record('rejectQueued', reason.message),
       runAfterQueuedReloads: (action: () => void) => action(),
       enqueue: (_kind: string, run: (signal: AbortSignal) => Promise<void>) => {
         const turn = Promise.all([this.results.queue, this.#lastChange.catch(() => {})])
