@@ -135,13 +135,27 @@ test('required ports', async (t) => {
       },
     )
 
+  for (const [command, old] of [
+    ['reload', 'open(0)'],
+    ['reload', 'open(0); open(port)'],
+    ['upgrade', 'open(0); open(port)'],
+  ] as const)
+    void t.test(`${command}: does not wait for the random port of ${old}`, async (t) => {
+      const site = await startSite(t, old, [...single, ...upgrades])
+      site.deploy('new', 'open(port); open(0)')
+      const { code, stdout, stderr } = await site.command(command)
+      t.equal(code, 0)
+      if (command === 'reload') t.match(stdout + stderr, /has not opened port \d+ so far/)
+      t.equal(await site.ask(), 'new')
+      await site.stop()
+    })
+
   const inFirstKid = "open(port); if (process.env.NODE_APP_INSTANCE === '0') open(other)"
   for (const [name, flags, old, next, reloadFlags] of [
     ['only instance 0 has', pool, inFirstKid, inFirstKid, []],
     ['a canary lacks', ['--kids', '1'], inFirstKid, inFirstKid, ['--canary', '1s']],
     ['the app has never claimed', [...pool, ...listed], 'open(1)', 'open(2)', []],
     ['has another host now', pool, "open(port, '127.0.0.2')", 'open(port)', []],
-    ['was random, and now opens second', single, 'open(0); open(port)', 'open(port); open(0)', []],
     ['a server without the check drops', [...single, '--reload-check', 'off'], both, lacksMain, []],
   ] as const)
     void t.test(`reload: does not wait forever for a port that ${name}`, async (t) => {

@@ -53,14 +53,11 @@ export class RequiredPorts implements ParentFeature, PortGuard {
   beforeChange(isForced: boolean, options?: Options): readonly Port[] {
     const [first = [], ...others] = this.#upKids.map((kid) => this.#portsOf(kid))
     const common = first.filter((port) => others.every((ports) => ports.includes(port)))
-    // A kid that opens a fixed port first can never get the shared random one, and they may race.
-    const fixed = common.filter((port) => !this.#isRandom(port))
-    const required = fixed.length > 0 ? fixed : common
-    this.#oldPorts = [...new Set([...required, ...(this.#isRequired ? this.#missing : [])])]
+    this.#oldPorts = [...new Set([...common, ...(this.#isRequired ? this.#missing : [])])]
     // Only a new parent knows the options of an upgrade.
     this.#isRequired = !isForced && (options === undefined || checksPorts(options))
     this.#firstKid = undefined
-    return this.#isRequired ? this.#oldPorts : []
+    return this.#isRequired ? this.#awaitedPorts : []
   }
 
   createKidResource(spec: KidSpec, _: unknown, open: OpenPipe): KidResource | undefined {
@@ -68,7 +65,7 @@ export class RequiredPorts implements ParentFeature, PortGuard {
     const { number, generation, workerOf } = identifiers
     if (options.serves.kind !== 'app' || workerOf !== undefined) return undefined
     if (this.#mayWait(generation)) this.#firstKid ??= number
-    const settings = () => (number === this.#firstKid ? { requiredPorts: this.#knownPorts } : {})
+    const settings = () => (number === this.#firstKid ? { requiredPorts: this.#awaitedPorts } : {})
     if (options.listen.length === 0 || this.#parent.listeners.length === 0) return { settings }
     let lastLine = ''
     const onLines = (lines: string): void => {
@@ -85,7 +82,7 @@ export class RequiredPorts implements ParentFeature, PortGuard {
   /** What the unit of this primary must open before it is up. */
   forUnit(primary: KidNumber): RequiredPort[] {
     const ports = this.#parent.listeners.map(({ address }) => portOf(address))
-    return (primary === this.#firstKid ? this.#knownPorts : []).map((port) => ({
+    return (primary === this.#firstKid ? this.#awaitedPorts : []).map((port) => ({
       port,
       listeners: [...ports.keys()].filter((number) => ports[number] === port),
     }))
@@ -125,9 +122,10 @@ export class RequiredPorts implements ParentFeature, PortGuard {
     this.#parent.dispatch({ type: 'upgrading', on: false })
   }
 
-  /** For the command, after a reload that has required nothing. */
+  /** For the command: the missing ports that the reload has not required. */
   get warnings(): string[] {
-    const missing = this.#missing
+    const open = this.#openPorts
+    const missing = this.#knownPorts.filter((port) => !open.includes(port))
     return missing.length === 0
       ? []
       : [`the new release has not opened ${formatPorts(missing)} so far`]
@@ -186,12 +184,21 @@ export class RequiredPorts implements ParentFeature, PortGuard {
     return this.#oldPorts.filter((port) => known?.includes(port))
   }
 
+  /** Only a kid's first listen() gets the shared random port, so waiting for it cannot help. */
+  get #awaitedPorts(): Port[] {
+    return this.#knownPorts.filter((port) => !this.#isRandom(port))
+  }
+
+  get #openPorts(): Port[] {
+    return this.#upKids.flatMap((kid) => this.#portsOf(kid))
+  }
+
   get #missing(): Port[] {
-    return this.#missingFrom(this.#upKids.flatMap((kid) => this.#portsOf(kid)))
+    return this.#missingFrom(this.#openPorts)
   }
 
   #missingFrom(open: readonly Port[]): Port[] {
-    return this.#knownPorts.filter((port) => !open.includes(port))
+    return this.#awaitedPorts.filter((port) => !open.includes(port))
   }
 
   /** The ports of a kid and its workers. */
