@@ -135,14 +135,16 @@ test('required ports', async (t) => {
       },
     )
 
-  for (const [command, old] of [
-    ['reload', 'open(0)'],
-    ['reload', 'open(0); open(port)'],
-    ['upgrade', 'open(0); open(port)'],
+  const ipv6Only = "require('http').createServer().listen({ port: 0, host: '::', ipv6Only: true })"
+  for (const [command, name, random, fixed] of [
+    ['reload', 'a fixed port is added before it', 'open(0)', ''],
+    ['reload', 'the order changes', 'open(0)', 'open(port)'],
+    ['reload', 'it has ipv6Only', ipv6Only, 'open(port)'],
+    ['upgrade', 'the order changes', 'open(0)', 'open(port)'],
   ] as const)
-    void t.test(`${command}: does not wait for the random port of ${old}`, async (t) => {
-      const site = await startSite(t, old, [...single, ...upgrades])
-      site.deploy('new', 'open(port); open(0)')
+    void t.test(`${command}: does not wait for a random port: ${name}`, async (t) => {
+      const site = await startSite(t, `${random}; ${fixed}`, [...single, ...upgrades])
+      site.deploy('new', `open(port); ${random}`)
       const { code, stdout, stderr } = await site.command(command)
       t.equal(code, 0)
       if (command === 'reload') t.match(stdout + stderr, /has not opened port \d+ so far/)

@@ -165,8 +165,8 @@ export class RequiredPorts implements ParentFeature, PortGuard {
   /** Whether the app got this port for `listen(0)`. A listener's name is the requested address. */
   #isRandom(port: Port): boolean {
     const { options, listeners } = this.#parent
-    const { name = '' } = listeners.find(({ address }) => portOf(address) === port)?.address ?? {}
-    return options.listen.length === 0 && name.endsWith(':0')
+    const address = listeners.find((each) => portOf(each.address) === port)?.address
+    return options.listen.length === 0 && address?.kind === 'tcp' && /:0(\?|$)/.test(address.name)
   }
 
   get #parent(): ParentView {
