@@ -10,7 +10,7 @@ import { skipIfMissing } from '../support/harness/peers.js'
 import { childPids, isAlive, killAll, signal } from '../support/harness/processes.js'
 import { CliRun, runForStdout } from '../support/harness/run.js'
 
-const options = { skip: skipIfMissing('chromium'), timeout: 240_000 }
+const options = { skip: skipIfMissing('chromium') }
 
 const listDescendants = (pid: number): number[] =>
   childPids(pid).flatMap((child) => [child, ...listDescendants(child)])

@@ -25,7 +25,6 @@ const namesPort = (port: number) => new RegExp(`port ${port}\\b.*--force`)
 
 test('required ports', async (t) => {
   t.jobs = 5
-  t.setTimeout(300_000)
 
   for (const [name, command, flags, old, next] of [
     ['its event loop is empty', 'reload', pool, both, 'open(other)'],

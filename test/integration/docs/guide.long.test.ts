@@ -19,7 +19,7 @@ import {
   toScript,
 } from './tutorial-steps.js'
 
-const options = { skip: skipIfMissing('curl', 'openssl', 'script', 'ss'), timeout: 240_000 }
+const options = { skip: skipIfMissing('curl', 'openssl', 'script', 'ss') }
 const readPage = (page: string) => readFileSync(join(root, page), 'utf8')
 const [tutorialIntroduction = '', tutorialSteps = '', uninstalling = ''] = readTutorialParts()
 

@@ -9,7 +9,7 @@ import { skipIfMissing } from '../../support/harness/peers.js'
 import { Reader } from './reader.js'
 
 const readme = readFileSync(join(root, 'README.md'), 'utf8')
-const options = { skip: skipIfMissing('curl', 'nc'), timeout: 300_000 }
+const options = { skip: skipIfMissing('curl', 'nc') }
 
 function commandsUnder(heading: string): string[] {
   const section = readme.split(`# ${heading}\n`)[1]?.split('\n## ')[0] ?? ''

@@ -11,7 +11,7 @@ import { parseSteps } from './tutorial-steps.js'
 
 const page = readFileSync(join(root, 'docs/tcp.md'), 'utf8')
 const [start, request] = parseSteps(page)
-const options = { skip: skipIfMissing('nc'), timeout: 240_000 }
+const options = { skip: skipIfMissing('nc') }
 
 /** Starts the page's main program, with other options instead of `maxKids: 8`. */
 async function startProgram(t: Test, poolOptions = 'maxKids: 8') {

@@ -62,7 +62,6 @@ async function serveAndDrain(
 
 test('one-way writes', { skip: !hasFacility('tcpInfo') && 'needs TCP_INFO' }, async (t) => {
   t.jobs = 4
-  t.setTimeout(180_000)
   const call = "peer.once('data', done).write('call')"
   for (const [drain, title, port, work] of [
     ['stop', 'a log line', otherPort, "peer.write('line')"],
