@@ -10,7 +10,7 @@ const isolatedPaths =
   /^unit\/(system\/|parent\/server\/open-listeners|features\/(serving\/(listeners\/socket-activation\/adopt|http\/(apps|upgrade\.))|operations\/service\/notify))/
 
 const slowPaths =
-  /^(suites\/(drain|explore|faults|conformance\/conversations)\/[^/]+|integration\/pdf-example)\.long\./
+  /^(suites\/(drain|explore|faults|conformance\/conversations)\/[^/]+|integration\/(pdf-example|process\/large-responses))\.long\./
 
 const otherFiles = { name: 'other', processes: 4 }
 
@@ -25,7 +25,7 @@ const rows = [
   // Each of these takes minutes, so together they would be the last process to end.
   { name: 'slow', paths: slowPaths, processes: Infinity },
   { name: 'simulated users', paths: /^integration\/simulated-users\//, processes: 1 },
-  { name: 'process', paths: /^integration\/process\//, processes: 6 },
+  { name: 'process', paths: /^integration\/process\/(?!large-responses)/, processes: 6 },
   { name: 'cli', paths: /^(integration|unit)\/cli\//, processes: 6 },
   otherFiles,
   { name: 'features', paths: /^(unit\/features|integration\/admin)\//, processes: 6 },
