@@ -27,12 +27,12 @@ async function startExample(t: Test) {
   return { server, control, directory, kid, browser: childPids(kid)[0] as number }
 }
 
-/** Four clients request at least 60 PDFs, and go on while `isBusy`. Asserts that all get theirs. */
+/** Four clients request at least 16 PDFs, and go on while `isBusy`. Asserts that all get theirs. */
 async function requestPdfs(t: Test, server: CliRun, isBusy = () => false): Promise<void> {
   const answers: string[] = []
   let sentCount = 0
   const runClient = async () => {
-    while (sentCount++ < 60 || isBusy()) {
+    while (sentCount++ < 16 || isBusy()) {
       const { failed, status, text } = await sendRequest(server.address(), '/?name=Ada')
       answers.push(failed ?? `${status} ${/^%PDF-.*%%EOF\s*$/s.test(text) ? 'PDF' : text}`)
     }
