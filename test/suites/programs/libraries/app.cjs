@@ -29,10 +29,10 @@ const libraries = {
     const name = `jobs-${process.pid}`
     const queue = new Queue(name, options)
     const worker = new Worker(name, async () => {}, options)
-    return {
-      use: () => Promise.all([once(worker, 'completed'), queue.add('visit', {})]),
-      close: () => Promise.all([worker.close(), queue.close()]),
-    }
+    const use = () => Promise.all([once(worker, 'completed'), queue.add('visit', {})])
+    // Otherwise the first client races with the worker's first timer, which is a known issue.
+    await use()
+    return { use, close: () => Promise.all([worker.close(), queue.close()]) }
   },
 }
 
