@@ -58,6 +58,11 @@ export async function withRig<Result>(
     const warnings = unexpectedWarnings(server.log, [/block|^overload/, /but there is no listener/])
     check(warnings.length === 0, `the log warns: ${warnings[0]?.msg}`)
     return result
+  } catch (error) {
+    // A client sees only a 502 or a closed connection. The logs have the cause.
+    const warnings = unexpectedWarnings(server.log, []).map(({ msg }) => msg)
+    console.log([...warnings, proxy?.outputTail ?? ''].join('\n'))
+    throw error
   } finally {
     server.killAll()
     proxy?.killAll()
