@@ -28,6 +28,10 @@ t.test('random walks: no invariant is violated in larger configurations', async 
   for (let seed = 1; seed <= 2 * runCount; seed++) t.strictSame(walk(seed, 250), [], `seed ${seed}`)
 })
 
+t.test('a random walk ends although its stop begins with an overdue tick', async (t) => {
+  t.strictSame(walk(1_963_502_363, 1_000), [])
+})
+
 t.test('fault injection: a simulated server keeps its guarantees', async (t) => {
   let clients = 0
   for (let seed = 1; seed <= runCount; seed++) {

@@ -154,7 +154,8 @@ function settle(
     for (let step = 0; step < maxSettleMoves && !isDone(); step++) {
       take(listMoves(world, emptyBudget))
       if (hasViolations()) return false
-      if (world.now < tickedAt + 1_000) continue
+      // While its tick is overdue, the parent takes itself for suspended, and postpones deadlines.
+      if (world.now < Math.min(tickedAt + 1_000, parent.state.nextBlockedCheckAt)) continue
       tickedAt = world.now
       parent.tick()
     }
