@@ -88,7 +88,8 @@ test('heap reserve: it takes at most half of what is free in a cgroup', async (t
 test('heap readings: those of an idle heap near its limit do not keep V8 collecting', async (t) => {
   const args = ['--max-old-space-size=128', '--expose-gc', fixture('tight-heap.js')]
   const { stdout } = await promisify(execFile)(process.execPath, args)
-  const { majorCount, hasReported } = JSON.parse(stdout)
+  const { majorCount, hasReported, heapShare } = JSON.parse(stdout)
+  t.ok(heapShare > 0.8, `${heapShare} of the heap is used at the end`)
   t.ok(hasReported)
   // The first reading starts one or two. If each got a reading, there would be dozens.
   t.ok(majorCount <= 6, `${majorCount} major collections in 3 s`)
