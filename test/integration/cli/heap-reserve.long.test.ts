@@ -92,5 +92,5 @@ test('heap readings: those of an idle heap near its limit do not keep V8 collect
   t.ok(heapShare > 0.8, `${heapShare} of the heap is used at the end`)
   t.ok(hasReported)
   // The first reading starts one or two. If each got a reading, there would be dozens.
-  t.ok(majorCount <= 6, `${majorCount} major collections in 3 s`)
+  t.ok(majorCount <= 3, `${majorCount} major collections in 3 s`)
 })
