@@ -64,6 +64,7 @@ const featureDependencies: readonly { feature: string; of: string; why: string }
     of: 'http',
     why: 'they serve or record its requests',
   },
+  { feature: 'apps handlers blocking', of: 'pending-work', why: "they run the user's code" },
   { feature: 'blocking', of: 'scgi proxy-protocol', why: 'it parses the same protocols' },
   { feature: 'access-log', of: 'logs', why: 'both write log files' },
   { feature: 'memory', of: 'stacks', why: 'it names a leak by the same choice of frames' },

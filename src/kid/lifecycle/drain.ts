@@ -15,7 +15,7 @@ import {
 import { DrainReporter, type LoggingKid } from './drain-reporter.js'
 import { DrainingConnections } from './draining-connections.js'
 import { DrainingWebSockets } from './draining-websockets.js'
-import type { AppWork, KidFeature, KidService, PendingWorkScope } from './feature.js'
+import type { KidFeature, KidService, PendingWorkScope, TrackedWork } from './feature.js'
 import { ShutdownSignal, type SignalledKid } from './shutdown-signal.js'
 import { StreamCloser } from './stream-closer.js'
 import {
@@ -595,7 +595,7 @@ export class DrainSequence {
     return { ...this.#scopeUntil(limit), includesBackground: false }
   }
 
-  get #appWork(): AppWork | undefined {
+  get #appWork(): TrackedWork | undefined {
     return this.#kid.service?.pendingWork?.(this.#phase === 'signalled')
   }
 

@@ -65,7 +65,7 @@ export interface KidService {
   /** The kid is up. */
   readonly onKidUp?: () => void
   /** The app's work outside of its responses, if that is tracked. */
-  readonly pendingWork?: (isSignalled: boolean) => AppWork | undefined
+  readonly pendingWork?: (isSignalled: boolean) => TrackedWork | undefined
   /** Called once in a drain, if nobody accepts new clients until this kid has exited. */
   readonly onBlockingClients?: () => void
   /** Whether the app has work that the drain of a surplus kid could cut. */
@@ -100,7 +100,7 @@ export interface PendingWorkScope {
   readonly includesBackground: boolean
 }
 
-export interface AppWork {
+export interface TrackedWork {
   /** Calls `pause`, during which it watches for computations. Then lists what is pending. */
   poll(pause: () => Promise<void>, scope: PendingWorkScope): Promise<PendingItem[]>
   /** Called around the app's SIGTERM listeners, to tell their work from that of requests. */

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import {
   connectionTimers,
   normalizeCode,
-} from '../../../../src/features/serving/apps/kid/pending-work/timers.js'
+} from '../../../../src/features/serving/pending-work/timers.js'
 import { fetchBody } from '../../../support/clients/http.js'
 import { freePorts } from '../../../support/harness/addresses.js'
 import { waitUntil } from '../../../support/harness/processes.js'

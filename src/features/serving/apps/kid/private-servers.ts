@@ -1,7 +1,7 @@
 /** Tracks the servers that Node.js has opened for one kid. The parent cannot see their clients. */
 
 import type { Server } from 'node:net'
-import { LiveMap } from './pending-work/live-map.js'
+import { LiveMap } from '../../pending-work/live-map.js'
 
 /** A closed server stays while it has clients: an FTP data port closes after its first. */
 const servers = new LiveMap<Server, true>((server) => !server.listening && !hasClients(server))

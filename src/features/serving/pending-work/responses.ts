@@ -1,21 +1,21 @@
 /** Lists the responses that an app awaits, from TCP_INFO, its sockets and its HTTP requests. */
 
 import type { Socket } from 'node:net'
-import { loadBuiltinModule } from '../../../../../common/builtins.js'
-import type { PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
-import type { PendingItem } from '../../../../../kid/lifecycle/unfinished-work.js'
-import { formatHostPort } from '../../../../../system/sockets/client-name.js'
-import { hasUnsentOutput, readTcpActivity } from '../../../../../system/tcp-info.js'
-import {
-  findConnectionsAwaitingResponse,
-  isAwaitingResponse,
-  type OutboundConnection,
-} from '../../system/awaited-responses.js'
+import { loadBuiltinModule } from '../../../common/builtins.js'
+import type { PendingWorkScope } from '../../../kid/lifecycle/feature.js'
+import type { PendingItem } from '../../../kid/lifecycle/unfinished-work.js'
+import { formatHostPort } from '../../../system/sockets/client-name.js'
+import { hasUnsentOutput, readTcpActivity } from '../../../system/tcp-info.js'
 import type { Handles } from './handles.js'
 import { canStopWaiting, mayBeOneWay, type UnansweredWrite } from './one-way.js'
 import { OutboundRequests } from './requests.js'
 import { isWriteOnly, OutboundSockets } from './sockets.js'
 import { StartupOperations, type Traffic } from './startup-operations.js'
+import {
+  findConnectionsAwaitingResponse,
+  isAwaitingResponse,
+  type OutboundConnection,
+} from './system/awaited-responses.js'
 
 /** An outbound TCP or Unix connection. */
 interface Connection {

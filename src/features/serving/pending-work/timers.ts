@@ -1,13 +1,10 @@
 /** Decides which timers of an app a draining kid waits for. Nothing here runs while it serves. */
 
-import { formatDuration } from '../../../../../common/format.js'
-import { backgroundGraceMs } from '../../../../../kid/lifecycle/drain-deadlines.js'
-import type { PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
-import { countTimers } from '../../../../../kid/lifecycle/shutdown-signal.js'
-import {
-  describePendingCount,
-  type PendingItem,
-} from '../../../../../kid/lifecycle/unfinished-work.js'
+import { formatDuration } from '../../../common/format.js'
+import { backgroundGraceMs } from '../../../kid/lifecycle/drain-deadlines.js'
+import type { PendingWorkScope } from '../../../kid/lifecycle/feature.js'
+import { countTimers } from '../../../kid/lifecycle/shutdown-signal.js'
+import { describePendingCount, type PendingItem } from '../../../kid/lifecycle/unfinished-work.js'
 import {
   findTimerLists,
   findTimerWrapper,

@@ -1,19 +1,22 @@
-/** Reports the work that an app does outside of its responses, such as mail and webhooks. */
+/**
+ * Reports the work that an app does outside of its responses, such as mail and webhooks. In this
+ * folder, "app" also stands for a handler module.
+ */
 
 import { subscribe } from 'node:diagnostics_channel'
 import type { Socket } from 'node:net'
-import type { AppWork, PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
-import type { KidProcess } from '../../../../../kid/lifecycle/kid-process.js'
+import type { PendingWorkScope, TrackedWork } from '../../../kid/lifecycle/feature.js'
+import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import {
   canFinishInTime,
   isAwaitedWork,
   isRequestWork,
   type PendingItem,
-} from '../../../../../kid/lifecycle/unfinished-work.js'
-import { kidTimerMark } from '../../../../../kid/runtime/loop/kid-io.js'
-import { MAX_RETIRE_DELAY_MS } from '../../../../../protocol/limits.js'
-import { countLoopRequests } from '../../../../../system/event-loop.js'
-import { measureCpuUsage } from '../../../../../system/processes/busy-time.js'
+} from '../../../kid/lifecycle/unfinished-work.js'
+import { kidTimerMark } from '../../../kid/runtime/loop/kid-io.js'
+import { MAX_RETIRE_DELAY_MS } from '../../../protocol/limits.js'
+import { countLoopRequests } from '../../../system/event-loop.js'
+import { measureCpuUsage } from '../../../system/processes/busy-time.js'
 import { ChildProcesses } from './child-processes.js'
 import { findReferencedHandles } from './handles.js'
 import { AwaitedResponses } from './responses.js'
@@ -31,12 +34,12 @@ const recentPollMs = 200
 const cpuSampleMs = 50
 
 /** With `waitForWork: 'off'` nothing shows that a listener is done, so it gets all the time. */
-export const untrackedAppWork: AppWork = {
+export const untrackedAppWork: TrackedWork = {
   poll: (pause) =>
     pause().then(() => [{ description: 'whatever keeps the event loop alive', count: 1 }]),
 }
 
-export class PendingWork implements AppWork {
+export class PendingWork implements TrackedWork {
   readonly #responses: AwaitedResponses
   readonly #timers = new PendingTimers()
   readonly #children = new ChildProcesses()

@@ -1,7 +1,7 @@
 /** Reads the pending timers of this process. Node.js itself only reports how many exist. */
 
-import { kidTimerMark } from '../../../../../kid/runtime/loop/kid-io.js'
-import { readClosureVariable } from '../../../../../system/processes/closure-variable.js'
+import { kidTimerMark } from '../../../kid/runtime/loop/kid-io.js'
+import { readClosureVariable } from '../../../system/processes/closure-variable.js'
 
 /** Node.js keeps all timers with the same delay in one circular list. */
 interface TimerListNode {

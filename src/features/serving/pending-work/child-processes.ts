@@ -3,8 +3,8 @@
 import type { ChildProcess } from 'node:child_process'
 import cluster from 'node:cluster'
 import { subscribe } from 'node:diagnostics_channel'
-import type { PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
-import type { PendingItem } from '../../../../../kid/lifecycle/unfinished-work.js'
+import type { PendingWorkScope } from '../../../kid/lifecycle/feature.js'
+import type { PendingItem } from '../../../kid/lifecycle/unfinished-work.js'
 import type { Handles } from './handles.js'
 import { LiveMap } from './live-map.js'
 

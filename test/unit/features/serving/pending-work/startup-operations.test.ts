@@ -2,9 +2,9 @@
 
 import timers from 'node:timers'
 import { test } from 'tap'
-import { parseBlockingKeys } from '../../../../../../src/features/serving/apps/kid/pending-work/redis-commands.js'
-import { StartupOperations } from '../../../../../../src/features/serving/apps/kid/pending-work/startup-operations.js'
-import { replaceProperties } from '../../../../../support/harness/replace.js'
+import { parseBlockingKeys } from '../../../../../src/features/serving/pending-work/redis-commands.js'
+import { StartupOperations } from '../../../../../src/features/serving/pending-work/startup-operations.js'
+import { replaceProperties } from '../../../../support/harness/replace.js'
 
 test('StartupOperations: an operation ends once its connection is mostly idle', async (t) => {
   // One letter for each sample: waiting, idle or closed.

@@ -1,8 +1,8 @@
 /** Deciding from TCP_INFO whether a connection is waiting for a response. */
 
 import t from 'tap'
-import { isAwaitingResponse } from '../../../src/features/serving/apps/system/awaited-responses.js'
-import type { TcpActivity } from '../../../src/system/tcp-info.js'
+import { isAwaitingResponse } from '../../../../../src/features/serving/pending-work/system/awaited-responses.js'
+import type { TcpActivity } from '../../../../../src/system/tcp-info.js'
 
 /** A request and its response within one clock tick, 300 ms ago, and both acknowledged. */
 const answeredAtOnce = {
