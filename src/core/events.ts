@@ -287,6 +287,8 @@ export type Action =
   | { type: 'rebalance'; kid: KidNumber }
   /** The kid should close its idle connections, except those that were used last. */
   | { type: 'trim'; kid: KidNumber }
+  /** The draining kid should wait for its pending work only as long as in a stop. */
+  | { type: 'expedite'; kid: KidNumber }
   /** The kid should leave if it has nothing but idle keep-alive connections. */
   | { type: 'retire'; kid: KidNumber }
   /** The kid is about to be recycled, so it should close each connection after its response. */

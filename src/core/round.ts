@@ -4,6 +4,7 @@ import { resizePoolAndShed } from './capacity.js'
 import { enforceDeadlines } from './deadlines.js'
 import { manageParkedConnections } from './kids/keep-alive.js'
 import { superviseLastJobs } from './kids/last-job.js'
+import { limitKidsAwaitingWork } from './kids/recycled-drains.js'
 import { hasAvailableKid, shutDownUnservedListeners } from './listeners/app-listeners.js'
 import { backOffListener, beginAcceptAttempt, scheduleAcceptRetry } from './listeners/backoff.js'
 import type { ListenerState } from './listeners/listener-record.js'
@@ -69,6 +70,7 @@ export function runRound(step: Step, backlogLengths: readonly number[]): void {
     else resizePoolAndShed(step, backlogLengths, unservedCounts)
   }
   if (poolSnapshot(step).parkedCount > 0) manageParkedConnections(step)
+  limitKidsAwaitingWork(step)
   state.nextTurnAt = Math.min(step.nextTurnAt, poolSnapshot(step).nextDeadline)
 }
 

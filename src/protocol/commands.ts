@@ -51,6 +51,7 @@ interface ReadCommand {
  *   signal. A kid has its own session, so on exit it forwards the signal to its child processes.
  * - `hurry`: the server is stopping, so a draining kid has `stopTimeout` instead of `leaveTimeout`.
  * - `awaited`: new clients will wait for this kid's exit, so drain as with `reloadStep: 0`.
+ * - `expedite`: too many recycled kids wait for their work, so give it the limits of a stop.
  * - `proceed`: no old kid serves any more, so do not wait for the app to open the old kids' ports.
  * - `rebalance`: close the connection after each of the next few responses, so that a canary gets
  *   its share of the requests, or a surplus kid runs empty.
@@ -66,7 +67,7 @@ interface ReadCommand {
 const oneWordCommands = [
   ...(['leave', 'pressure', 'ping', 'report', 'room', 'unpark', 'interrupt'] as const),
   ...(['closing', 'hurry', 'awaited', 'rebalance', 'trim', 'retire', 'lifo', 'fifo'] as const),
-  ...(['finish', 'expire', 'proceed', 'sample', 'profile', 'unsample'] as const),
+  ...(['finish', 'expire', 'expedite', 'proceed', 'sample', 'profile', 'unsample'] as const),
 ] as const
 
 export type HeapCommand = 'sample' | 'profile' | 'unsample'

@@ -192,6 +192,8 @@ export function newKid(
     /** When the kid was last sent `room`, and whether it was sent `unpark`. */
     roomSentAt: -never,
     unparkSent: false,
+    /** Whether the kid was sent `expedite`: see recycled-drains.ts. */
+    wasExpedited: false,
     /** When the kid was last sent `retire`: see retirement.ts. */
     retireSentAt: undefined as number | undefined,
     /** Since when the kid has declined `retire` although it has no connections. */
@@ -236,8 +238,8 @@ export function newKid(
     deadline: now + (takesOrders ? readyTimeout : assumeUpAfterMs),
     /** The kill reason to use if `deadline` passes. */
     deadlineReason: 'ready timeout' as KillReason,
-    /** Whether the kid runs an app. After a reload, the current settings may not apply to it. */
-    runsApp: settings.mayHavePendingWork,
+    /** Copied, because after a reload the current settings may not apply to this kid. */
+    mayHavePendingWork: settings.mayHavePendingWork,
     /** A memory shortage has set `deadline`, so no option or queue extends it. */
     isMemoryNeeded: false,
     /** The kid missed `readyTimeout` and was sent `leave` before being killed. */

@@ -23,7 +23,7 @@ const startingKidExitTimeoutMs = 1_000
 /** How long an app may clean up after it has failed to start. */
 const cleanupTimeoutMs = 5_000
 
-/** How long a draining app has for its shutdown code once its memory is needed. */
+/** How long a draining kid has for its shutdown code once its memory is needed. */
 const memoryShortageTimeoutMs = 5_000
 
 /** How long a kid has to exit after `quit` before it is killed. */
@@ -122,8 +122,9 @@ export function oldestDrainingKid<Record extends KidView>(
 }
 
 /**
- * Frees memory by ending the longest drain, one kid at a time. `quit` would skip an app's SIGTERM
- * listeners, so an app gets a short deadline, unless it would spend that on queued requests.
+ * Frees memory by ending the longest drain, one kid at a time. `quit` would skip SIGTERM listeners
+ * and pending work, so an app or a handler gets a short deadline, unless it would spend that on
+ * queued requests.
  */
 export function endOldestDrain(step: Step): void {
   const oldestKid = oldestDrainingKid(step.state, step.now)
@@ -131,7 +132,8 @@ export function endOldestDrain(step: Step): void {
   if (oldestKid.isMemoryNeeded) return
   step.effects.push({ type: 'leaving', kid: oldestKid.number, reason: 'memory is short' })
   const members = [oldestKid, ...workersOf(step.state, oldestKid)]
-  if (oldestKid.runsApp && hasBeenUp(oldestKid) && members.every(({ queued }) => queued === 0)) {
+  const hasQueue = members.some(({ queued }) => queued > 0)
+  if (oldestKid.mayHavePendingWork && hasBeenUp(oldestKid) && !hasQueue) {
     for (const kid of members) kid.isMemoryNeeded = true
     markDraining(step, oldestKid, memoryShortageTimeoutMs, 'stop timeout')
   } else quitKid(step, oldestKid)

@@ -89,7 +89,7 @@ export function returnSurplusKids({ state, effects }: Step): void {
  * A parked connection may be an idle keep-alive connection, but also a quiet subscriber or a
  * relayed download, and it may resume at any moment. Only its kid knows, so that kid is sent
  * `retire` and decides. It declines by not answering, as does a kid that does not know the command.
- * An app's kid is asked even without connections, because it may be running a job from a queue.
+ * The kid of an app or a handler is asked even without connections, because it may have work left.
  */
 function retireSpareKid(step: Step): void {
   const { state, now, effects } = step

@@ -15,8 +15,6 @@ const blockingLogIntervalMs = 4_000
 const unansweredLogDelayMs = 4_000
 /** A shorter delay of the signal is not what has cost the listener its time. */
 const minNotableDelayMs = 1_000
-const oneWayAdvice =
-  'a publish or a log line gets no response, so close such a connection in a SIGTERM listener'
 
 export interface LoggingKid extends ConnectionHolder {
   /** Reading its `log` loads pino, so do that only for a line. */
@@ -50,14 +48,14 @@ export class DrainReporter {
       (each) => !each.hasFixedLimit && (isWorkLimit || !each.mayBeOneWay),
     )
     const advice = needsTime ? this.#chooseAdvice(drainStep, isWorkLimit) : []
-    if (known.some(({ mayBeOneWay }) => mayBeOneWay)) advice.push(oneWayAdvice)
+    if (known.some(({ mayBeOneWay }) => mayBeOneWay)) advice.push(this.#oneWayAdvice)
     const cut = known.reduce((sum, { count }) => sum + count, 0)
     const hint = advice.length === 0 ? '' : ` (${advice.join('; ')})`
     const details = `step "${drainStep}" is over${hint}; pending: ${listNames(known)}`
     if (drainStep === 'wait for work')
       this.#kid.handle.log.warn(
         { event: 'preforkd.shutdown.work_unfinished', cut, drainStep },
-        `the app has unfinished background work: ${details}`,
+        `the ${this.#kid.runsApp ? 'app' : 'handler'} has unfinished background work: ${details}`,
       )
     else
       this.#kid.handle.log.warn(
@@ -100,7 +98,7 @@ export class DrainReporter {
     this.#hasLoggedUnansweredWrites = true
     this.#kid.handle.log.info(
       { event: 'preforkd.shutdown.awaiting_response' },
-      `the drain still waits for ${listNames(writes)}; ${oneWayAdvice}`,
+      `the drain still waits for ${listNames(writes)}; ${this.#oneWayAdvice}`,
     )
   }
 
@@ -112,6 +110,11 @@ export class DrainReporter {
       { event: 'preforkd.shutdown.left_to_kernel', responses },
       `left to the kernel: ${pluralize(responses, 'finished response')} for slow clients; a client gets the rest unless it sends more data, or this container ends`,
     )
+  }
+
+  get #oneWayAdvice(): string {
+    const hook = this.#kid.runsApp ? 'a SIGTERM listener' : 'teardown'
+    return `a publish or a log line gets no response, so close such a connection in ${hook}`
   }
 
   #chooseAdvice(step: DrainStep, isWorkLimit: boolean): string[] {

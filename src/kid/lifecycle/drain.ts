@@ -3,6 +3,7 @@
 import { exitCodes } from '../../common/errors.js'
 import type { LogEvent } from '../../common/log-events.js'
 import type { DeadlineCommand } from '../../protocol/commands.js'
+import { afterNextPollPhase } from '../runtime/handler/after-poll.js'
 import { runInFreshContext, runOnEmptyStack } from '../runtime/handler/fresh-context.js'
 import type { Connection } from '../runtime/loop/connection.js'
 import type { Loop } from '../runtime/loop/loop.js'
@@ -70,6 +71,7 @@ export class DrainSequence {
   /** Why the kid drains, for its detached connections. */
   #reason = 'drain'
   #hasRawConnections = false
+  #hasHandlerConnections = false
   /** From this time on, each poll closes some of the streams of an app that was signalled. */
   #closeStreamsAt = Number.POSITIVE_INFINITY
   /** Whether the last poll for them has found work whose result an event stream may carry. */
@@ -80,6 +82,9 @@ export class DrainSequence {
   #work: PendingItem[] = []
   /** Whether the signal came before requests or their work had ended, and that is not logged yet. */
   #isSignalEarly = false
+  /** Set while a handler's shutdown code runs before the work of its requests has ended. */
+  #overtakenWork: TrackedWork | undefined
+  #pauseTimer: NodeJS.Timeout | undefined
   /** Ends the current pause. */
   #endPause: (() => void) | undefined
 
@@ -112,6 +117,10 @@ export class DrainSequence {
     const { service, isInClusterUnit } = this.#kid
     const hasHooks = (service?.end ?? service?.hooks?.teardown) !== undefined
     return hasHooks || isInClusterUnit || this.shutdownSignal.hasListeners
+  }
+
+  get #hasHandlerShutdownCode(): boolean {
+    return !this.#kid.runsApp && this.#hasShutdownCode
   }
 
   /** Whether there are raw connections, and those that are quiet are closed when no work is left. */
@@ -173,6 +182,11 @@ export class DrainSequence {
     this.#clock.isExitAwaited = true
   }
 
+  /** Too many recycled kids wait for their work. */
+  expedite(): void {
+    this.#clock.isExpedited = true
+  }
+
   /** A quick stop: drops all connections, and skips every step but teardown. */
   quit(): void {
     const { connections, detached } = this.#kid
@@ -190,6 +204,7 @@ export class DrainSequence {
   onExit(): void {
     if (!this.hasStarted) return
     this.#connections.completeFlushed()
+    if (this.#overtakenWork !== undefined) this.#logWorkBeforeSignal(this.#overtakenWork)
     this.#reporter.logUnfinishedWork('finish requests', this.#webSockets.describeCutOutput())
     this.#reporter.logResponsesLeftToKernel()
   }
@@ -242,6 +257,8 @@ export class DrainSequence {
 
   async #runSteps(): Promise<void> {
     const kid = this.#kid
+    // Once the parent has died, nothing else may keep the event loop alive until teardown.
+    if (!kid.runsApp) process.on('beforeExit', () => this.#pauseTimer?.ref())
     await this.#finishRequests()
     if (this.#isAppHandlingShutdown) {
       await this.#waitForPeers()
@@ -251,6 +268,7 @@ export class DrainSequence {
     if (!this.#isAppHandlingShutdown) await this.#closeStreamsAndFinishWork()
     // A quick stop has destroyed the connections, which must not look like the end of a step.
     if (this.#isTearingDown) return
+    if (this.#hasHandlerShutdownCode) void this.#checkWork(() => this.#appWork?.beforeListeners?.())
     if (kid.service?.end !== undefined) await this.#closeApp()
     if (this.shutdownSignal.hasListeners && !this.#isTearingDown) await this.#signalApp()
     await this.#tearDown(false)
@@ -344,9 +362,11 @@ export class DrainSequence {
   /**
    * For an app without a listener, and for a handler. Nothing else protects their work, so it gets
    * all the time. The streams of sessions stay open meanwhile, because they carry its results.
+   * But a handler's shutdown code may be what ends that work, so it waits only as long as a listener.
    */
   async #closeStreamsAndFinishWork(): Promise<void> {
     const { detached, runsApp } = this.#kid
+    const hasShutdownCode = this.#hasHandlerShutdownCode
     let work: PendingItem[]
     let lateWorkDeadline = Number.NEGATIVE_INFINITY
     for (;;) {
@@ -355,10 +375,11 @@ export class DrainSequence {
       const wasOpen = this.#hasConnections || isNeeded
       if (wasOpen) lateWorkDeadline = performance.now() + backgroundGraceMs
       const hadWebSockets = detached.count > 0
-      work = await this.#pollPendingWork('timersDeadline')
+      work = await this.#pollPendingWork(hasShutdownCode ? 'workDeadline' : 'timersDeadline')
       if (hadWebSockets) this.#clock.recordClient()
       const hasTime = !this.#clock.isPast('signalDeadline')
-      if (!wasOpen && !(hasTime && work.some(canFinishInTime))) break
+      const mayWait = hasShutdownCode ? !this.#clock.isPast('workDeadline') : hasTime
+      if (!wasOpen && !(mayWait && work.some(canFinishInTime))) break
       const isWorking = hasTime && work.some(isAwaitedWork)
       const streams = isWorking
         ? []
@@ -368,9 +389,34 @@ export class DrainSequence {
       if (this.#appWork === undefined && (this.#hasConnections || isNeeded))
         await this.#sleepUntilNextPoll()
     }
-    const { timersDeadline, signalDeadline } = this.deadlines
+    const { signalDeadline, closeDeadline } = this.deadlines
+    const latestAt = hasShutdownCode ? (this.#cleanupDeadline ?? closeDeadline) : Infinity
     if (work.length > 0 && lateWorkDeadline > signalDeadline)
-      work = await this.#finishLateWork(lateWorkDeadline)
+      work = await this.#finishLateWork(Math.min(lateWorkDeadline, latestAt))
+    if (!hasShutdownCode) this.#logWorkLeft(work)
+    else if (work.some(isRequestWork)) this.#overtakenWork = this.#appWork
+  }
+
+  /** Waits for the work that a handler's shutdown code has begun, or has not ended. */
+  async #finishWorkAfterTeardown(): Promise<void> {
+    const lateWorkDeadline = performance.now() + backgroundGraceMs
+    // A stream starts its last write in a later tick.
+    await new Promise<void>(afterNextPollPhase)
+    let work: PendingItem[] = []
+    await this.#checkWork(() => {
+      work = this.#appWork?.peek?.(this.#scopeUntil('timersDeadline')) ?? []
+    })
+    const hasTime = () =>
+      !this.#clock.isPast(performance.now() < lateWorkDeadline ? 'exitDeadline' : 'signalDeadline')
+    if (this.#overtakenWork !== undefined || work.some(isAwaitedWork))
+      do work = await this.#pollPendingWork('timersDeadline')
+      while (work.some(canFinishInTime) && hasTime())
+    this.#overtakenWork = undefined
+    this.#logWorkLeft(work)
+  }
+
+  #logWorkLeft(work: PendingItem[]): void {
+    const { timersDeadline, signalDeadline } = this.deadlines
     this.#reporter.logUnfinishedWork(
       'wait for work',
       work,
@@ -453,7 +499,7 @@ export class DrainSequence {
     if (this.#isTearingDown) return
     this.#phase = 'teardown'
     const kid = this.#kid
-    const { features, service, handle } = kid
+    const { features } = kid
     this.#reporter.logResponsesLeftToKernel()
     kid.loop.dispatch({ type: 'report' })
     // The parent may need several reads for the features' last output, so continue meanwhile.
@@ -462,16 +508,32 @@ export class DrainSequence {
     const flushed = Promise.all(
       features.map((feature) => feature.flushBeforeExit?.(flushTimeoutMs)),
     )
-    if (kid.isSetUp)
-      await kid.runAndLogErrors('preforkd.shutdown.teardown_failed', 'teardown failed', () =>
-        service?.hooks?.teardown?.(handle),
-      )
+    if (kid.isSetUp) await this.#callTeardown()
+    if (!isQuickStop && this.#hasHandlerShutdownCode && this.#appWork !== undefined)
+      await this.#finishWorkAfterTeardown()
     await kid.runExitHooks()
     await flushed
     for (const feature of features) await feature.close?.(isQuickStop)
     // For the handler's child processes. This process exits before it could handle the signal.
     if (kid.isInterrupted && !isQuickStop) process.kill(0, 'SIGINT')
     process.exit(exitCodes.stopped)
+  }
+
+  /**
+   * The timers that shutdown code sets are not awaited, because one often forces the exit. While
+   * the work of requests goes on, only those from the first tick of `teardown` are surely its own.
+   */
+  async #callTeardown(): Promise<void> {
+    const kid = this.#kid
+    const hasOtherWork = this.#overtakenWork !== undefined
+    if (hasOtherWork) void this.#checkWork(() => this.#appWork?.beforeListeners?.())
+    const done = kid.runAndLogErrors('preforkd.shutdown.teardown_failed', 'teardown failed', () =>
+      kid.service?.hooks?.teardown?.(kid.handle),
+    )
+    if (!hasOtherWork) await done
+    if (!this.#hasQuit && this.#hasHandlerShutdownCode)
+      void this.#checkWork(() => this.#appWork?.afterListeners?.())
+    await done
   }
 
   /** What every poll does, in every step. */
@@ -512,6 +574,9 @@ export class DrainSequence {
       this.#clock.recordRawActivity()
       this.#clock.recordClient()
     }
+    const hadHandlerConnections = this.#hasHandlerConnections
+    this.#hasHandlerConnections = !this.#kid.runsApp && connections.isAnyInUse
+    if (hadHandlerConnections && !this.#hasHandlerConnections) this.onResponse()
   }
 
   /** Costs a system call for each raw connection. */
@@ -532,6 +597,7 @@ export class DrainSequence {
   #sleepUntilNextPoll(): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, pollIntervalMs).unref()
+      this.#pauseTimer = timer
       this.#endPause = () => resolve(clearTimeout(timer))
     })
   }
@@ -576,6 +642,9 @@ export class DrainSequence {
     const { deadlines } = this
     const timersDeadline = deadlines[limit]
     const graceMs = Math.min(backgroundGraceMs, timersDeadline - this.#clock.lastResponseAt)
+    const hasTeardown = this.#kid.service?.hooks?.teardown !== undefined
+    const hasFlushedEarly = this.#isTearingDown && this.#overtakenWork !== undefined
+    const canFlush = (this.shutdownSignal.hasOwnListeners || hasTeardown) && !hasFlushedEarly
     return {
       timersDeadline,
       // A client may be waiting for the result of such a write.
@@ -583,8 +652,8 @@ export class DrainSequence {
       isBlockingClients: this.#clock.isBlockingClients,
       lastClientAt,
       backgroundDeadline: lastClientAt + graceMs,
-      // A listener can flush its own data, and the wait would start a job that the signal cuts.
-      flushGraceMs: this.shutdownSignal.hasOwnListeners ? 0 : graceMs,
+      // Shutdown code can flush its own data, and the wait would start a job that it cuts.
+      flushGraceMs: canFlush ? 0 : graceMs,
       awaitsLongTimers: typeof this.#kid.startupInfo.settings.waitForWork === 'number',
       childrenStartedSince: 2 * this.#clock.startedAt - deadlines.signalDeadline,
       includesBackground: this.#phase === 'signalled',
@@ -609,12 +678,16 @@ export class DrainSequence {
   #logLeftovers(): void {
     if (!this.#isSignalEarly || this.#isTearingDown) return
     this.#isSignalEarly = false
-    const { workDeadline, signalDeadline } = this.deadlines
-    const scope = this.#requestScopeUntil('workDeadline')
     if (this.#cleanupDeadline === undefined)
       this.#reporter.logUnfinishedWork('finish requests', this.#connections.describeResponses())
+    this.#logWorkBeforeSignal(this.#appWork)
+  }
+
+  #logWorkBeforeSignal(trackedWork: TrackedWork | undefined): void {
+    const { workDeadline, signalDeadline } = this.deadlines
+    const scope = this.#requestScopeUntil('workDeadline')
     void this.#checkWork(() => {
-      const work = this.#appWork?.listLeftovers?.(scope) ?? []
+      const work = trackedWork?.listLeftovers?.(scope) ?? []
       this.#reporter.logUnfinishedWork('wait for work', work, workDeadline < signalDeadline)
     })
   }

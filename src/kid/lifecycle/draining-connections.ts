@@ -59,6 +59,11 @@ export class DrainingConnections {
     return this.#open.some((each) => this.isRaw(each) === (kind === 'raw') && this.#isActive(each))
   }
 
+  /** Whether any connection is more than an idle keep-alive connection. */
+  get isAnyInUse(): boolean {
+    return this.#kid.detached.count + this.#inUse.length > 0
+  }
+
   get hasRaw(): boolean {
     return this.#raw.length > 0
   }
@@ -161,8 +166,8 @@ export class DrainingConnections {
   }
 
   /**
-   * Omits `webSockets`. A handler's work is not tracked otherwise, so its connections still wait
-   * for that work.
+   * Omits `webSockets`. A handler's connections still wait for its promise, whatever that
+   * awaits.
    */
   #toClosables(connections: Connection[]): Closable[] {
     if (this.#kid.runsApp) return connections.filter((each) => !this.#isRelayedWebSocket(each))

@@ -64,11 +64,11 @@ export interface KidService {
   readonly hooks?: HandlerModuleHooks
   /** The kid is up. */
   readonly onKidUp?: () => void
-  /** The app's work outside of its responses, if that is tracked. */
+  /** The work of the app or handler outside of its responses, if that is tracked. */
   readonly pendingWork?: (isSignalled: boolean) => TrackedWork | undefined
   /** Called once in a drain, if nobody accepts new clients until this kid has exited. */
   readonly onBlockingClients?: () => void
-  /** Whether the app has work that the drain of a surplus kid could cut. */
+  /** Whether there is work that the drain of a surplus kid could cut. */
   readonly isWorking?: (() => Promise<boolean>) | undefined
   /** Whether other kids would still send messages to this one, as their primary. */
   readonly isNeededAsPrimary?: (() => Promise<boolean>) | undefined
@@ -76,7 +76,7 @@ export interface KidService {
   readonly end?: (() => Promise<void>) | undefined
 }
 
-/** Which work of the app a step of the drain waits for. Times are those of `performance.now()`. */
+/** Which work a step of the drain waits for. Times are those of `performance.now()`. */
 export interface PendingWorkScope {
   /** A timer that is due later is too late. */
   readonly timersDeadline: number
@@ -103,7 +103,9 @@ export interface PendingWorkScope {
 export interface TrackedWork {
   /** Calls `pause`, during which it watches for computations. Then lists what is pending. */
   poll(pause: () => Promise<void>, scope: PendingWorkScope): Promise<PendingItem[]>
-  /** Called around the app's SIGTERM listeners, to tell their work from that of requests. */
+  /** Lists what is pending without a pause, and so without computations. */
+  peek?(scope: PendingWorkScope): PendingItem[]
+  /** Called around SIGTERM listeners and `teardown`, to tell their timers from those of requests. */
   beforeListeners?(): void
   afterListeners?(): void
   /** The work that was pending before the signal, and still is. Can be called during the exit. */

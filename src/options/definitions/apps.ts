@@ -41,9 +41,13 @@ export const appOptionDefinitions = {
     kind: switchOrDurationKind,
     default: 'on',
     description:
-      "Whether a kid that is shutting down waits for the I/O, child processes and timers that the app still has pending after its responses. By default, this work can delay the app's SIGTERM listener by up to 3 s in a stop, and by up to half of leaveTimeout in a reload. A duration replaces both limits.",
+      'Whether a kid that is shutting down waits for the I/O, child processes and timers that an app or a handler still has pending after its responses. By default, this work can delay a SIGTERM listener or teardown by up to 3 s in a stop, and by up to half of leaveTimeout in a reload. A duration replaces both limits.',
     consumers: ['kid'],
-    requiredOptions: { options: { app: 'any' }, reason: 'a handler module uses teardown instead' },
+    requiredOptions: {
+      options: { app: 'any' },
+      alternative: 'handler',
+      reason: 'preforkd cannot see the work of another program',
+    },
   },
   stopSignal: {
     kind: choiceKind(['SIGTERM', 'SIGINT']),

@@ -22,6 +22,7 @@ export function buildCoreSettings(
 ): CoreSettings {
   const { takesOrders, mayPark, startsAlone: startsFirstKidAlone } = kidTraitsOf(options.serves)
   const isApp = options.serves.kind === 'app'
+  const runsHandler = options.serves.kind === 'handler'
   const coreEntries = Object.entries(pickOptionsForConsumer('core', options)).map(
     ([name, value]) => [name, value === undefined || value === 'never' ? never : value],
   )
@@ -44,8 +45,8 @@ export function buildCoreSettings(
     sendsPressureNotices: mayPark,
     takesOrders,
     startsFirstKidAlone,
-    mayHavePendingWork: isApp,
-    runsHandler: options.serves.kind === 'handler',
+    mayHavePendingWork: isApp || runsHandler,
+    runsHandler,
     retriesStart: options.retryStart === 'on',
     hasClients: hasClients(options),
     isScheduled: options.schedule !== undefined,

@@ -5,7 +5,7 @@
 
 import { parseArgs } from 'node:util'
 import { cliPathOf, currentCheckout } from '../../integration/release/releases.js'
-import { cells, titleOf } from './contract.js'
+import { cells, isHandler, titleOf } from './contract.js'
 import { runCells } from './run-cell.js'
 
 /** For the polls, and for the exit itself. */
@@ -18,7 +18,7 @@ const { values, positionals } = parseArgs({
 const [subject = currentCheckout] = positionals
 const selected = cells
   .filter((cell) => new RegExp(values.only).test(titleOf(cell)))
-  .filter(({ cause, serves }) => subject !== 'node' || (cause === 'stop' && serves !== 'handler'))
+  .filter(({ cause, serves }) => subject !== 'node' || (cause === 'stop' && !isHandler(serves)))
 const observations = runCells(selected, () => (subject === 'node' ? [] : [cliPathOf(subject)]))
 
 let keptCount = 0

@@ -7,7 +7,7 @@ import { WebSocket } from 'ws'
 import { isAlive, letTimePass, waitUntil, withTimeout } from '../../support/harness/processes.js'
 import { fixture, TestProcess } from '../../support/harness/test-process.js'
 import { unexpectedWarnings } from '../../support/harness/unexpected-warnings.js'
-import type { Cause, Cell, Result } from './contract.js'
+import { type Cause, type Cell, isHandler, type Result } from './contract.js'
 
 export interface Observation {
   readonly result: Result
@@ -126,7 +126,7 @@ async function runCell(cell: Cell, command: Command, onStarted: () => void): Pro
     const isDone = received.includes('done') || printed(`done ${kid}\\b`) !== null
     const isEndless = cell.result !== 'done' && cell.result !== 'cut'
     const endlessResult = hasStayed ? 'stays' : wasLeftOpen ? 'open' : 'ends'
-    const isSaved = serves === 'no listener' || printed(`saved ${kid}\\b`) !== null
+    const isSaved = serves.startsWith('no ') || printed(`saved ${kid}\\b`) !== null
     return {
       result: isDone ? 'done' : isEndless ? endlessResult : 'cut',
       waitSeconds,
@@ -170,11 +170,12 @@ function startServer(
 ): TestProcess {
   const flags = command.length === 0 ? [] : flagsByCause[cause].split(' ')
   if (command.length > 0 && row === 'awaited debounce') flags.push('--wait-for-work', '25s')
-  const handlerFlags = `--listen 127.0.0.1:0 --slots 8 --protocol ${isRawRow(row) ? 'tcp' : 'http'}`
-  const target =
-    serves === 'handler'
-      ? [...handlerFlags.split(' '), '--handler', fixture('drain/handler.js')]
-      : [fixture('drain/app.js')]
+  const isBare = serves === 'no teardown'
+  const protocol = isBare || isRawRow(row) ? 'tcp' : 'http'
+  const handlerFlags = `--listen 127.0.0.1:0 --slots 8 --protocol ${protocol} --handler`
+  const target = isHandler(serves)
+    ? [...handlerFlags.split(' '), fixture(isBare ? 'drain/tcp-handler.js' : 'drain/handler.js')]
+    : [fixture('drain/app.js')]
   const env = {
     ROW: row,
     LISTENER: serves === 'listener' ? '1' : '',

@@ -8,6 +8,7 @@ import { runInFreshContext } from '../../../kid/runtime/handler/fresh-context.js
 import { parseTrustedProxies } from '../../../options/trusted-networks.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 import { loadModule, requireDefaultFunction } from '../handlers/load.js'
+import { withPendingWork } from '../pending-work/handler-work.js'
 import { scgiLimitsFromSettings } from '../scgi/limits.js'
 import { withProxyHeader } from './proxy-protocol.js'
 import { type BlockingProduce, createBlockingScgiHandler } from './scgi.js'
@@ -18,7 +19,8 @@ const leavePollIntervalMs = 50
 
 export function attach(kid: KidProcess): KidFeature {
   const admit: AdmitClient = (...args) => kid.connections.admitProxiedClient(...args)
-  return { serve: () => serveBlocking(kid.startupInfo.settings, createLeavePoll(kid), admit) }
+  const loadHandler = () => serveBlocking(kid.startupInfo.settings, createLeavePoll(kid), admit)
+  return { serve: () => withPendingWork(kid, loadHandler) }
 }
 
 /** Aborts `kid.signal` although the event loop is blocked. The drain follows after the handler. */

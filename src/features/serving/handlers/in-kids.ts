@@ -7,6 +7,7 @@ import type { Serve } from '../../../kid/runtime/contract.js'
 import type { Handler, LoadedModule } from '../../../kid/runtime/handler/handler.js'
 import type { BuiltinKidTarget } from '../../../options/serve-target.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
+import { withPendingWork } from '../pending-work/handler-work.js'
 import type { HalfOpen } from '../sockets/connection-socket.js'
 import { createLossWarner } from '../sockets/lost-response.js'
 import {
@@ -23,7 +24,8 @@ type HandlerModuleTarget = Extract<BuiltinKidTarget, { kind: 'handler' }>
 
 export function attach(kid: KidProcess): KidFeature | undefined {
   const { serves } = kid.startupInfo.settings
-  return serves.kind === 'handler' ? { serve: () => serveModule(kid, serves) } : undefined
+  if (serves.kind !== 'handler') return undefined
+  return { serve: () => withPendingWork(kid, () => serveModule(kid, serves)) }
 }
 
 /** Loads the handler module. Throws KidError with a one-line message. */

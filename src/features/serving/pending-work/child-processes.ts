@@ -1,8 +1,9 @@
 /** Tracks the child processes that an app starts for its requests. */
 
 import type { ChildProcess } from 'node:child_process'
-import cluster from 'node:cluster'
+import type { Cluster } from 'node:cluster'
 import { subscribe } from 'node:diagnostics_channel'
+import { loadBuiltinModule } from '../../../common/builtins.js'
 import type { PendingWorkScope } from '../../../kid/lifecycle/feature.js'
 import type { PendingItem } from '../../../kid/lifecycle/unfinished-work.js'
 import type { Handles } from './handles.js'
@@ -29,8 +30,10 @@ export class ChildProcesses {
   constructor() {
     subscribe('child_process', (message) => {
       const { process: child } = message as { process: ChildProcess }
-      // Node.js publishes the object before it spawns, which may fail.
-      process.nextTick(() => this.#trackChild(child))
+      // Node.js publishes the object before it spawns, which may fail. The kid may come up before
+      // the next tick, so the time is taken now.
+      const startedAt = performance.now()
+      process.nextTick(() => this.#trackChild(child, startedAt))
     })
   }
 
@@ -56,11 +59,12 @@ export class ChildProcesses {
       })
   }
 
-  #trackChild(child: ChildProcess): void {
+  #trackChild(child: ChildProcess, startedAt: number): void {
     // Skip cluster workers: they exit only after their primary has finished its work.
-    const isWorker = Object.values(cluster.workers ?? {}).some((each) => each?.process === child)
+    const { workers = {} } = loadBuiltinModule('cluster') as unknown as Cluster
+    const isWorker = Object.values(workers).some((each) => each?.process === child)
     if (child.pid === undefined || isWorker) return
-    const times = { startedAt: performance.now(), exitedAt: Number.NEGATIVE_INFINITY }
+    const times = { startedAt, exitedAt: Number.NEGATIVE_INFINITY }
     this.#children.set(child, times)
     child.once('close', () => this.#children.delete(child))
     child.once('exit', () => {

@@ -119,6 +119,10 @@ export class PendingWork implements TrackedWork {
     return true
   }
 
+  peek(scope: PendingWorkScope): PendingItem[] {
+    return this.#listPending(scope, performance.now())
+  }
+
   beforeListeners(): void {
     this.#isSignalled = true
     this.#timers.beforeListeners()

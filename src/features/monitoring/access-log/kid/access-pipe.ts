@@ -3,6 +3,7 @@
  * to a limit.
  */
 
+import { kidTimerMark } from '../../../../kid/runtime/loop/kid-io.js'
 import { maxAtomicWriteBytes, setNonBlocking, write } from '../../../../system/descriptors.js'
 import { errnoName } from '../../../../system/errno.js'
 
@@ -83,7 +84,7 @@ export class AccessLogPipe {
     const deadline = performance.now() + timeoutMs
     this.flush()
     while (this.#queuedChunks.length > 0 && performance.now() < deadline) {
-      await new Promise((resolve) => setTimeout(resolve, retryDelayMs))
+      await new Promise((resolve) => setTimeout(resolve, retryDelayMs, kidTimerMark))
       this.flush()
     }
   }

@@ -31,7 +31,7 @@ import { shortTempDirectory } from '../../../../support/harness/addresses.js'
 import { FakeClock } from '../../../../support/harness/fake-clock.js'
 import { waitUntil } from '../../../../support/harness/processes.js'
 import { failsWith, fakeCalls } from '../../../system/fakes.js'
-import { restoreProperties, restoreSubscriptions } from './restore-globals.js'
+import { restoreProperties, restoreSubscriptions } from '../apps/kid/restore-globals.js'
 
 const never = Number.POSITIVE_INFINITY
 const anyTime = {

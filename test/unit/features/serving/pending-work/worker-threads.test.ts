@@ -4,7 +4,7 @@ import { MessageChannel, Worker } from 'node:worker_threads'
 import { type Test, test } from 'tap'
 import { WorkerThreads } from '../../../../../src/features/serving/pending-work/worker-threads.js'
 import { waitUntil } from '../../../../support/harness/processes.js'
-import { restoreSubscriptions } from './restore-globals.js'
+import { restoreSubscriptions } from '../apps/kid/restore-globals.js'
 
 const scope = { timersDeadline: Number.POSITIVE_INFINITY, backgroundDeadline: 0 }
 

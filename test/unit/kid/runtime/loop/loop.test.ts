@@ -25,6 +25,7 @@ const noopEvents = {
   finish: noop,
   expire: noop,
   awaited: noop,
+  expedite: noop,
   proceed: noop,
   rebalance: noop,
   retire: noop,

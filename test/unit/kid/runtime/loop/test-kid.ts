@@ -148,6 +148,7 @@ export class TestKid {
       finish: record('finish'),
       expire: record('expire'),
       awaited: record('awaited'),
+      expedite: record('expedite'),
       proceed: record('proceed'),
       room: () => this.connections.queueDelay.onFreeSlotNotice(),
       closing: () => this.connections.parking.stopParking(),
