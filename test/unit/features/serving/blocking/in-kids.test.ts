@@ -30,7 +30,13 @@ test('blocking handler: protocol and proxyProtocol select SCGI and PROXY header 
     ['scgi', 'required', `${proxyHeader}${scgiRequest}`, 'SCGI 0'],
   ] as const) {
     const serves = { kind: 'handler', path, protocol }
-    const settings = { serves, proxyProtocol, trustedProxies: ['unix'], given: [] }
+    const settings = {
+      serves,
+      proxyProtocol,
+      trustedProxies: ['unix'],
+      given: [],
+      waitForWork: 'off',
+    }
     const service = await attach({
       connections: { admitProxiedClient: () => true },
       startupInfo: { settings },

@@ -30,7 +30,8 @@ async function load(t: Test, source: string, protocol = 'tcp', features: KidFeat
   const path = join(shortTempDirectory(t), 'handler.mjs')
   writeFileSync(path, source)
   const { kid: handle, lines } = createLoggingKid()
-  const settings = { serves: { kind: 'handler', path, protocol }, allowHalfOpen: 'auto' }
+  const serves = { kind: 'handler', path, protocol }
+  const settings = { serves, allowHalfOpen: 'auto', waitForWork: 'off' }
   const wrapWithFeatures = async (handler: Handler) => handler
   const kid = { startupInfo: { settings }, features: [{}, ...features], handle, wrapWithFeatures }
   const service = (await attach(kid as unknown as KidProcess)?.serve?.()) as KidService
