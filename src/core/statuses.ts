@@ -97,6 +97,9 @@ export function onStatus(step: Step, kid: Kid, status: Status): Violation {
     case 'heap':
       effects.push({ ...status, kid: kid.number })
       return undefined
+    case 'awaits':
+    case 'predrained':
+      return undefined
     case 'reported':
       return onReportEnd(step, kid, status)
     case 'pong':

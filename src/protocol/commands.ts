@@ -34,6 +34,15 @@ interface ReadCommand {
 }
 
 /**
+ * Only for the one copy of an app: keep serving until the present connections and work have ended,
+ * and then send `predrained`. `leave` follows within `timeoutMs` in any case.
+ */
+export interface PredrainCommand {
+  type: 'predrain'
+  timeoutMs: number
+}
+
+/**
  * The one-word commands:
  *
  * - `leave`: close the listeners, finish the open connections and exit.
@@ -76,6 +85,7 @@ export type HeapCommand = 'sample' | 'profile' | 'unsample'
 export type Command =
   | OrderCommand
   | DeadlineCommand
+  | PredrainCommand
   | ReadCommand
   | { type: (typeof oneWordCommands)[number] }
 
@@ -98,6 +108,10 @@ export function parseCommand(line: string): Command | { type: 'unknown' } {
     if (timeoutMs >= 0 && lastFieldEndOffset === line.length)
       return { type: 'deadline', at, timeoutMs }
   }
+  if (line.startsWith('predrain ')) {
+    const timeoutMs = readNumber(line, 'predrain '.length, MAX_SEQ)
+    if (timeoutMs >= 0 && lastFieldEndOffset === line.length) return { type: 'predrain', timeoutMs }
+  }
   if (line.startsWith('read ')) {
     const count = readNumber(line, 'read '.length, maxJournalCount)
     if (count >= 0 && lastFieldEndOffset === line.length) return { type: 'read', count }
@@ -115,6 +129,7 @@ function orderTypeOf(line: string): OrderCommand['type'] | undefined {
 export function formatCommand(command: Command): string {
   if (command.type === 'deadline')
     return `deadline ${checkRange(command.at, 0, MAX_SEQ)} ${checkRange(command.timeoutMs, 0, MAX_SEQ)}\n`
+  if (command.type === 'predrain') return `predrain ${checkRange(command.timeoutMs, 0, MAX_SEQ)}\n`
   if (command.type === 'read') return `read ${checkRange(command.count, 0, maxJournalCount)}\n`
   if (!('seq' in command)) return `${command.type}\n`
   const { type, seq, listener, count } = command

@@ -50,6 +50,11 @@ export type Status =
   | { type: 'sessions'; isInUse: boolean }
   | { type: 'heap'; text: string }
   | { type: 'failure' }
+  | { type: 'awaits'; text: string }
+  | { type: 'predrained' }
+
+/** The text of `awaits` for an HTTP request, which the parent can name from the scoreboard. */
+export const AWAITS_REQUEST = 'a request'
 
 /**
  * The `leaving` reason of an app that has closed its last server or disconnected from the
@@ -137,7 +142,11 @@ export function parseStatus(line: string): Status | string {
     if (text === undefined) return syntaxError(line, '"heap TEXT" in printable ASCII')
     return { type: 'heap', text }
   }
-  if (line === 'pong' || line === 'failure') return { type: line }
+  if (line.startsWith('awaits ')) {
+    const text = readText(line, 'awaits '.length)
+    return text ? { type: 'awaits', text } : syntaxError(line, '"awaits TEXT" in printable ASCII')
+  }
+  if (line === 'pong' || line === 'failure' || line === 'predrained') return { type: line }
   if (line === 'shutdown graceful') return { type: 'shutdown', graceful: true }
   if (line === 'shutdown now') return { type: 'shutdown', graceful: false }
   return syntaxError(line, 'a valid protocol line')
@@ -200,6 +209,7 @@ function parseTextStatus(line: string, type: 'label' | 'client'): Status | strin
  * - `adopted`: the kid has accepted connections from other kids, without an order. They are parked.
  * - `sessions`: whether clients have used the kid's sessions recently, so that it must not retire.
  * - `heap`: a piece of a message for `leakGuard`: see features/monitoring/memory/protocol.ts.
+ * - `awaits`, `predrained`: what holds up the command `predrain`, and that nothing does any more.
  * - `failure`: a request or a handler has failed: see core/orders/failing-kids.ts.
  */
 export function formatStatus(status: Status): string {
@@ -239,9 +249,11 @@ export function formatStatus(status: Status): string {
     case 'leaving':
       return formatText('leaving', status.reason)
     case 'heap':
-      return formatText('heap', status.text)
+    case 'awaits':
+      return formatText(status.type, status.text)
     case 'pong':
     case 'failure':
+    case 'predrained':
       return `${status.type}\n`
     case 'shutdown':
       return `shutdown ${status.graceful ? 'graceful' : 'now'}\n`
