@@ -299,8 +299,8 @@ function kidViolations(imports: ReadonlyMap<string, Import[]>): string[] {
   return violations
 }
 
-/** The code that must be pure: the parent's core and the kid's slot scheduler. */
-const purePaths = /^(core|kid\/runtime\/scheduler)\//
+/** The code that must be pure: the parent's core, and the kid's slot scheduler and drain rules. */
+const purePaths = /^(core|kid\/runtime\/scheduler|kid\/lifecycle\/drain-rules)\//
 
 function purityViolations(files: SourceFiles, imports: ReadonlyMap<string, Import[]>): string[] {
   const violations: string[] = []

@@ -1,13 +1,12 @@
 /** Logs what a drain waits for, and what its steps have left unfinished. */
 
 import { pluralize } from '../../common/format.js'
-import type { Kid } from '../runtime/handler/handler.js'
-import type { KidStartupInfo } from '../runtime/loop/startup-info.js'
-import type { DrainClock } from './drain-clock.js'
-import type { ConnectionHolder, DrainingConnections } from './draining-connections.js'
-import { canFinishInTime, isRequestWork, type PendingItem } from './unfinished-work.js'
-
-type DrainStep = 'finish requests' | 'wait for work' | 'signal the app'
+import { isPast } from './drain-rules/deadlines.js'
+import { canFinishInTime, isRequestWork, type PendingItem } from './drain-rules/pending-items.js'
+import { type DrainState, isBlockingClients, timeoutOptionOf } from './drain-rules/state.js'
+import type { DrainFacts, LoggedStep } from './drain-rules/types.js'
+import type { DrainableKid } from './drainable-kid.js'
+import type { DrainingConnections } from './draining-connections.js'
 
 /** How often a kid that keeps new clients waiting logs what holds it. */
 const blockingLogIntervalMs = 4_000
@@ -16,34 +15,29 @@ const unansweredLogDelayMs = 4_000
 /** A shorter delay of the signal is not what has cost the listener its time. */
 const minNotableDelayMs = 1_000
 
-export interface LoggingKid extends ConnectionHolder {
-  /** Reading its `log` loads pino, so do that only for a line. */
-  readonly handle: Kid
-  readonly startupInfo: KidStartupInfo
-  readonly pendingWorkers: (() => PendingItem[]) | undefined
-}
-
+/** Reading `kid.handle.log` loads pino, so each method does that only for a line. */
 export class DrainReporter {
   hasCutRawConnections = false
-  /** How long pending work has delayed the signal. */
-  signalDelayMs = 0
-  readonly #kid: LoggingKid
-  readonly #clock: DrainClock
-  /** The steps that a quick stop has overtaken have nothing to report. */
-  readonly #hasQuit: () => boolean
+  readonly #kid: DrainableKid
+  readonly #state: DrainState
+  readonly #facts: DrainFacts
   #blockingLoggedAt: number | undefined
   #hasLoggedUnansweredWrites = false
 
-  constructor(kid: LoggingKid, clock: DrainClock, hasQuit: () => boolean) {
+  constructor(kid: DrainableKid, state: DrainState, facts: DrainFacts) {
     this.#kid = kid
-    this.#clock = clock
-    this.#hasQuit = hasQuit
+    this.#state = state
+    this.#facts = facts
   }
 
   /** The parent finds these lines by their fields, for `preforkd stop` and `reload`. */
-  logUnfinishedWork(drainStep: DrainStep, pending: PendingItem[], isWorkLimit = false): void {
+  logUnfinishedWork(
+    drainStep: LoggedStep,
+    pending: readonly PendingItem[],
+    isWorkLimit = false,
+  ): void {
     const known = pending.filter(isRequestWork)
-    if (known.length === 0 || this.#hasQuit()) return
+    if (known.length === 0 || this.#state.hasQuit) return
     const needsTime = known.some(
       (each) => !each.hasFixedLimit && (isWorkLimit || !each.mayBeOneWay),
     )
@@ -65,8 +59,8 @@ export class DrainReporter {
   }
 
   /** The intervals, loops and child processes that would have kept plain `node` running. */
-  logBackgroundWork(pending: PendingItem[]): void {
-    if (pending.length === 0 || this.#hasQuit()) return
+  logBackgroundWork(pending: readonly PendingItem[]): void {
+    if (pending.length === 0 || this.#state.hasQuit) return
     const hint = pending.some(({ isDropped }) => isDropped)
       ? ' (to wait for long timers, set waitForWork to a duration)'
       : ''
@@ -77,9 +71,11 @@ export class DrainReporter {
   }
 
   /** Names what holds a kid whose replacement cannot start beside it. */
-  logBlockingIfDue(now: number, connections: DrainingConnections, work: PendingItem[]): void {
-    const dueAt = (this.#blockingLoggedAt ?? this.#clock.startedAt) + blockingLogIntervalMs
-    if (!this.#clock.isBlockingClients || now < dueAt) return
+  logBlockingIfDue(connections: DrainingConnections): void {
+    const now = performance.now()
+    const { work } = this.#state
+    const dueAt = (this.#blockingLoggedAt ?? this.#state.startedAt) + blockingLogIntervalMs
+    if (!isBlockingClients(this.#state) || now < dueAt) return
     this.#blockingLoggedAt = now
     const names = listNames([...connections.describeOpen(), ...work.filter(canFinishInTime)])
     this.#kid.handle.log.info(
@@ -89,8 +85,8 @@ export class DrainReporter {
   }
 
   /** Explains a long wait for the responses to writes, once. */
-  logUnansweredWrites(work: PendingItem[]): void {
-    const drainMs = performance.now() - this.#clock.startedAt
+  logUnansweredWrites(work: readonly PendingItem[]): void {
+    const drainMs = performance.now() - this.#state.startedAt
     const writes = work
       .filter(canFinishInTime)
       .filter(({ unansweredMs = 0 }) => Math.min(drainMs, unansweredMs) >= unansweredLogDelayMs)
@@ -117,19 +113,20 @@ export class DrainReporter {
     return `a publish or a log line gets no response, so close such a connection in ${hook}`
   }
 
-  #chooseAdvice(step: DrainStep, isWorkLimit: boolean): string[] {
+  #chooseAdvice(step: LoggedStep, isWorkLimit: boolean): string[] {
     // One with a heartbeat would outlast any timeout.
     if (this.hasCutRawConnections) return ['close long-lived connections in a SIGTERM listener']
     if (isWorkLimit) return ['waitForWork gives more time']
-    const option = this.#clock.timeoutOption
+    const option = timeoutOptionOf(this.#state)
     // More time would make an outage longer, and gives raw connections none before the signal.
-    const isRawLimit = step === 'finish requests' && !this.#clock.isPast('signalDeadline')
-    const isOverridden = this.#clock.isShortened && option === 'leaveTimeout'
-    const helps = !this.#clock.isBlockingClients && !isRawLimit && !isOverridden
+    const drain = { state: this.#state, facts: this.#facts, now: performance.now() }
+    const isRawLimit = step === 'finish requests' && !isPast(drain, 'signal')
+    const isOverridden = this.#state.isShortened && option === 'leaveTimeout'
+    const helps = !isBlockingClients(this.#state) && !isRawLimit && !isOverridden
     const advice = helps ? [`${option} gives more time`] : []
     if (step !== 'signal the app') return advice
-    const seconds = Math.round(this.signalDelayMs / 1_000)
-    if (this.signalDelayMs >= minNotableDelayMs)
+    const seconds = Math.round(this.#state.signalDelayMs / 1_000)
+    if (this.#state.signalDelayMs >= minNotableDelayMs)
       advice.push(`with waitForWork 'off' the signal would have come ${seconds} s sooner`)
     const { startupInfo, pendingWorkers } = this.#kid
     // The process group of a unit's primary is killed anyway.

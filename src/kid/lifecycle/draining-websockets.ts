@@ -2,25 +2,24 @@
 
 import type { ServedConnection } from '../runtime/contract.js'
 import { idleAfterMs } from '../runtime/loop/idle-connections.js'
-import type { DrainClock } from './drain-clock.js'
+import { describePendingCount, type PendingItem } from './drain-rules/pending-items.js'
 import type { DrainingConnections } from './draining-connections.js'
 import type { Closable } from './stream-closer.js'
-import { describePendingCount, type PendingItem } from './unfinished-work.js'
 
 export class DrainingWebSockets {
   /** How many are closed for the app, while the kernel still delivers their output. */
   lingeringCount = 0
   readonly #connections: DrainingConnections
-  readonly #clock: DrainClock
+  readonly #isBlockingClients: () => boolean
   /** `StreamCloser` needs the same object at each poll. */
   readonly #closables = new WeakMap<ServedConnection, Closable>()
   /** Once is enough, because many live feeds are never up to date at the same time. */
   readonly #caughtUp = new WeakSet<ServedConnection>()
   #cutCount = 0
 
-  constructor(connections: DrainingConnections, clock: DrainClock) {
+  constructor(connections: DrainingConnections, isBlockingClients: () => boolean) {
     this.#connections = connections
-    this.#clock = clock
+    this.#isBlockingClients = isBlockingClients
   }
 
   /** Whether each client has stalled, or had no unsent output at this call or an earlier one. */
@@ -35,9 +34,9 @@ export class DrainingWebSockets {
   }
 
   /** Until `flushDeadline`, omits those whose output a close would cut. */
-  listClosables(flushDeadline: number): Closable[] {
+  listClosables(flushDeadline: number, isPastStallDeadline: boolean): Closable[] {
     const hasTime = performance.now() < flushDeadline
-    const maxStallMs = this.#clock.isPast('stallDeadline') ? idleAfterMs : Infinity
+    const maxStallMs = isPastStallDeadline ? idleAfterMs : Infinity
     const { webSockets, busyRelays } = this.#connections
     const isFlushing = (each: ServedConnection) =>
       each.hasBufferedOutput ? (each.outputStallMs ?? 0) < maxStallMs : busyRelays.has(each)
@@ -64,7 +63,7 @@ export class DrainingWebSockets {
     if (isCut) this.#cutCount++
     // A client that never closes, such as a sleeping phone, must not keep all others waiting. Nor
     // may one that is too slow for its feed hold the exit, for output that is cut anyway.
-    if (isCut || this.#clock.isBlockingClients || connection.destroyAndLinger === undefined)
+    if (isCut || this.#isBlockingClients() || connection.destroyAndLinger === undefined)
       connection.destroy()
     else {
       this.lingeringCount++

@@ -11,7 +11,8 @@ import type {
   KidListener,
   LoadedModule,
 } from '../runtime/handler/handler.js'
-import type { PendingItem } from './unfinished-work.js'
+import type { PendingItem } from './drain-rules/pending-items.js'
+import type { PendingWorkScope } from './drain-rules/types.js'
 
 export interface KidFeature {
   /** Provides what serves the connections, such as a handler module or a program. */
@@ -74,30 +75,6 @@ export interface KidService {
   readonly isNeededAsPrimary?: (() => Promise<boolean>) | undefined
   /** Shuts down the app, after its last connection and before `teardown`. */
   readonly end?: (() => Promise<void>) | undefined
-}
-
-/** Which work a step of the drain waits for. Times are those of `performance.now()`. */
-export interface PendingWorkScope {
-  /** A timer that is due later is too late. */
-  readonly timersDeadline: number
-  /** From then on, a write on a one-way connection is not waited for. */
-  readonly oneWayDeadline?: number
-  /** Whether nobody serves new clients until this kid has exited. */
-  readonly isBlockingClients?: boolean
-  /** When the kid last served a client, also before the drain. -Infinity if it never did. */
-  readonly lastClientAt: number
-  /** A thread from the startup is waited for until then: a client may have given it data. */
-  readonly backgroundDeadline: number
-  /** How long an interval or a loop may take to flush such data. */
-  readonly flushGraceMs: number
-  /** Whether a long timer from the startup may be a debounce: `waitForWork` is a duration. */
-  readonly awaitsLongTimers: boolean
-  /** A child process that was started earlier is a long-lived helper. */
-  readonly childrenStartedSince: number
-  /** A child process or timer that was started after this time is not from the startup. */
-  readonly startupEndedAt?: number
-  /** Whether the work that began before the first client counts too. */
-  readonly includesBackground: boolean
 }
 
 export interface TrackedWork {

@@ -6,7 +6,7 @@ import { types } from 'node:util'
 import type { Kid } from '../runtime/handler/handler.js'
 import { findListeners } from '../runtime/handler/listeners.js'
 import type { KidStartupInfo } from '../runtime/loop/startup-info.js'
-import { describePendingCount, type PendingItem } from './unfinished-work.js'
+import { describePendingCount, type PendingItem } from './drain-rules/pending-items.js'
 
 /** The listener for signals that only the parent handles. */
 export const ignoreSignal = () => {}

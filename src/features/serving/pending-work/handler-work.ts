@@ -30,7 +30,6 @@ export async function withPendingWork(
       work.onKidUp()
     },
     isWorking: () => work.isWorking(),
-    // A SIGTERM listener must not wait for work that only `teardown` ends.
-    pendingWork: (isSignalled) => (kid.isUp && !isSignalled ? work : undefined),
+    pendingWork: () => (kid.isUp ? work : undefined),
   }
 }

@@ -2,8 +2,8 @@
 
 import type { Socket } from 'node:net'
 import { loadBuiltinModule } from '../../../common/builtins.js'
-import type { PendingWorkScope } from '../../../kid/lifecycle/feature.js'
-import type { PendingItem } from '../../../kid/lifecycle/unfinished-work.js'
+import type { PendingItem } from '../../../kid/lifecycle/drain-rules/pending-items.js'
+import type { PendingWorkScope } from '../../../kid/lifecycle/drain-rules/types.js'
 import { formatHostPort } from '../../../system/sockets/client-name.js'
 import { hasUnsentOutput, readTcpActivity } from '../../../system/tcp-info.js'
 import type { Handles } from './handles.js'

@@ -1,10 +1,13 @@
 /** Decides which timers of an app a draining kid waits for. Nothing here runs while it serves. */
 
 import { formatDuration } from '../../../common/format.js'
-import { backgroundGraceMs } from '../../../kid/lifecycle/drain-deadlines.js'
-import type { PendingWorkScope } from '../../../kid/lifecycle/feature.js'
+import { backgroundGraceMs } from '../../../kid/lifecycle/drain-rules/deadlines.js'
+import {
+  describePendingCount,
+  type PendingItem,
+} from '../../../kid/lifecycle/drain-rules/pending-items.js'
+import type { PendingWorkScope } from '../../../kid/lifecycle/drain-rules/types.js'
 import { countTimers } from '../../../kid/lifecycle/shutdown-signal.js'
-import { describePendingCount, type PendingItem } from '../../../kid/lifecycle/unfinished-work.js'
 import {
   findTimerLists,
   findTimerWrapper,

@@ -18,9 +18,11 @@ function createWebSocket(stallMs?: number, hasBufferedOutput = stallMs !== undef
   return webSocket
 }
 
-function createDrain(webSockets: object[], { isBlockingClients = false, isStop = false } = {}) {
-  const clock = { isBlockingClients, isPast: () => isStop }
-  return new DrainingWebSockets({ webSockets, busyRelays: new Set() } as never, clock as never)
+function createDrain(webSockets: object[], { isBlockingClients = false } = {}) {
+  return new DrainingWebSockets(
+    { webSockets, busyRelays: new Set() } as never,
+    () => isBlockingClients,
+  )
 }
 
 const never = Number.POSITIVE_INFINITY
@@ -34,7 +36,7 @@ for (const [title, webSocket, isStop, flushDeadline, isClosable] of [
   ['no output keeps it open after the deadline', createWebSocket(0), false, 0, true],
 ] as const)
   test(`DrainingWebSockets: ${title}`, async (t) => {
-    const closables = createDrain([webSocket], { isStop }).listClosables(flushDeadline)
+    const closables = createDrain([webSocket]).listClosables(flushDeadline, isStop)
     t.equal(closables.length === 1, isClosable)
   })
 
@@ -53,8 +55,8 @@ test('DrainingWebSockets: a closed one lingers, unless new clients wait', async 
   for (const isBlockingClients of [false, true]) {
     const webSocket = createWebSocket()
     const drain = createDrain([webSocket], { isBlockingClients })
-    const [closable] = drain.listClosables(never)
-    t.equal(drain.listClosables(never)[0], closable, 'StreamCloser can recognize it')
+    const [closable] = drain.listClosables(never, false)
+    t.equal(drain.listClosables(never, false)[0], closable, 'StreamCloser can recognize it')
     closable?.destroy()
     t.strictSame([webSocket.isDestroyed, drain.lingeringCount], [true, isBlockingClients ? 0 : 1])
     webSocket.endLingering?.()
@@ -64,6 +66,6 @@ test('DrainingWebSockets: a closed one lingers, unless new clients wait', async 
 
 test('DrainingWebSockets: reports the output that a close or the exit cuts', async (t) => {
   const drain = createDrain([createWebSocket(0), createWebSocket(), createWebSocket(0)])
-  for (const closable of drain.listClosables(0).slice(0, 2)) closable.destroy()
+  for (const closable of drain.listClosables(0, false).slice(0, 2)) closable.destroy()
   t.match(drain.describeCutOutput(), [{ description: "2 WebSockets' output", count: 2 }])
 })

@@ -83,7 +83,7 @@ test('kid drain: the `hurry` command shortens the deadline, and never extends it
     kid.handle.onPressure(() => {
       // In units of 100 s, so that the speed of the machine does not matter.
       print(
-        `${Math.round((kid.drain.deadlines.signalDeadline - performance.now()) / 100_000)} ${kid.drain.isStopping}`,
+        `${Math.round((kid.drain.deadlines.signal - performance.now()) / 100_000)} ${kid.drain.isStopping}`,
       )
     })
   for (const [leaveTimeout, before, after] of [
@@ -99,7 +99,7 @@ test('kid drain: the `hurry` command shortens the deadline, and never extends it
 test("kid drain: the parent's `deadline` replaces the kid's own, before and during the drain", async (t) => {
   const script = ({ kid, print }: ScriptContext) =>
     kid.handle.onPressure(() =>
-      print(Math.round((kid.drain.deadlines.signalDeadline - performance.now()) / 100_000)),
+      print(Math.round((kid.drain.deadlines.signal - performance.now()) / 100_000)),
     )
   const deadlineIn = (ms: number) =>
     `deadline ${Math.round(monotonicOffsetMs + performance.now() + ms)} ${ms}`
@@ -118,8 +118,8 @@ test("kid drain: the parent's `deadline` replaces the kid's own, before and duri
 test('kid drain: after the `awaited` command, raw connections delay the exit only briefly', async (t) => {
   const script = ({ kid, print }: ScriptContext) =>
     kid.handle.onPressure(() => {
-      const { rawDeadline, signalDeadline } = kid.drain.deadlines
-      print(rawDeadline < signalDeadline ? 'brief' : 'full')
+      const { raw, signal } = kid.drain.deadlines
+      print(raw < signal ? 'brief' : 'full')
     })
   const kid = await startKid(t, { script, settings: { leaveTimeout: 900_000 } })
   await kid.accept()

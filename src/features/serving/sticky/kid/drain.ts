@@ -65,7 +65,7 @@ export class SessionDrain {
     const all = [...connections.openConnections].filter(({ isOpen }) => isOpen)
     if (!this.#isClosed) {
       const isFinished = all.every((each) => this.#mayBeEndedEarly(each) || drain.isFinished(each))
-      if (!isFinished && now < drain.deadlines.signalDeadline) return
+      if (!isFinished && now < drain.deadlines.signal) return
       this.#isClosed = true
       this.#closeTunnelServer()
     }

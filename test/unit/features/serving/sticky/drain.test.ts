@@ -29,7 +29,7 @@ function setUp(t: Test) {
     sessionStreamOf: (_: object): string | undefined => undefined,
   }
   const isFinished = ({ isIdle }: { isIdle?: boolean }) => isIdle === true
-  const kid = { connections, drain: { isFinished, deadlines: { signalDeadline: Infinity } } }
+  const kid = { connections, drain: { isFinished, deadlines: { signal: Infinity } } }
   const tunnels = { closeCount: 0 }
   const drain = new SessionDrain(kid as unknown as KidProcess, () => tunnels.closeCount++)
   const connect = (exchanges: readonly SessionRequest[], state: object = {}) => {
@@ -95,7 +95,7 @@ test('session drain: at the deadline, tunnels and streams are closed, and reques
   const { clock, kid, tunnels, connect, poll } = setUp(t)
   const all = [connect([stream]), connect([request]), connect([stream])]
   all[2]?.ends[0]?.()
-  kid.drain.deadlines.signalDeadline = clock.now
+  kid.drain.deadlines.signal = clock.now
   poll()
   t.strictSame([poll(...all), tunnels.closeCount], [['stream', undefined, undefined], 1])
 })

@@ -143,7 +143,7 @@ test('sticky router: a draining kid classifies what it relays as long polls and 
   const call = other.send('POST /', session, 'X-Events: 1')
   await pollUntil(() => owner.seen.tunnels.length === 4 && call.text && webSocket.text)
   await pollUntil(() => streams[1]?.text)
-  other.kid.drain.deadlines.signalDeadline = 0
+  other.kid.drain.deadlines.signal = 0
   other.pollDrain()
   const { openConnections: sockets, sessionStreamOf } = other.kid.connections
   t.strictSame([...sockets].map(sessionStreamOf), ['long poll', 'stream', 'upgrade', undefined])

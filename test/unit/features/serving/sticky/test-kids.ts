@@ -87,7 +87,7 @@ export function createKids(t: Test) {
       drain: {
         hasStarted: false,
         isStopping: false,
-        deadlines: { signalDeadline: Infinity },
+        deadlines: { signal: Infinity },
         isFinished: () => false,
       },
       handle: {

@@ -6,8 +6,8 @@ import { syncBuiltinESMExports } from 'node:module'
 import { constants } from 'node:os'
 import { loadBuiltinModule } from '../../../../../common/builtins.js'
 import { KidError } from '../../../../../common/errors.js'
+import { describePendingCount } from '../../../../../kid/lifecycle/drain-rules/pending-items.js'
 import type { KidProcess } from '../../../../../kid/lifecycle/kid-process.js'
-import { describePendingCount } from '../../../../../kid/lifecycle/unfinished-work.js'
 import type { KidListener } from '../../../../../kid/runtime/handler/handler.js'
 import { close, setNonBlocking } from '../../../../../system/descriptors.js'
 import { tryUnlink } from '../../../../../system/files/unlink.js'
@@ -253,8 +253,7 @@ export class UnitPrimary extends UnitMember {
       hasListened && !isDrained && worker.isConnected()
     const { drain } = this.kid
     await drain.waitUntil(
-      () =>
-        ![...this.#workers].some(isServing) || performance.now() >= drain.deadlines.signalDeadline,
+      () => ![...this.#workers].some(isServing) || performance.now() >= drain.deadlines.signal,
     )
     if (hasHandler) return this.#trackSignalledWorkers()
     // Workers that are forked after this point die with the primary.

@@ -46,7 +46,7 @@ export class UnitWorker extends UnitMember {
     // deadline.
     kid.handleDependencies.signal.addEventListener('abort', clearParentDeathSignal)
     onInternalMessage(process, ({ act }) => {
-      if (act === 'signalled') kid.drain.onSignal()
+      if (act === 'signalled') kid.drain.onPrimarySignalled()
       if (act !== 'end') return
       this.isExitRequested = true
       // Otherwise the process could exit before its SIGTERM handler has run.

@@ -1,4 +1,4 @@
-/** Describes the work that a drain waits for, or leaves unfinished. Pure. */
+/** Describes the work that a drain waits for, or leaves unfinished. */
 
 /** Something that a draining kid waits for. */
 export interface PendingItem {
