@@ -2,6 +2,13 @@
 
 const maxLeaveTimeouts = 10
 
+/**
+ * How long a kid keeps idle connections when something is waiting for its exit. A load balancer may
+ * be sending a request right then, and the response can announce the close. Closing immediately
+ * would leave that request unanswered.
+ */
+export const URGENT_DRAIN_GRACE_MS = 1_000
+
 /** All times are on the clock of the caller. */
 interface QueueDrain {
   readonly startedAt: number

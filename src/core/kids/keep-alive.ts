@@ -1,5 +1,6 @@
 /** The parent's keep-alive policy for parked connections. Runs at the end of every turn. */
 
+import { URGENT_DRAIN_GRACE_MS } from '../../protocol/drain-deadline.js'
 import { settingsForKid } from '../rollout/canary-kids.js'
 import { replacesInPlace } from '../rollout/strategies.js'
 import type { State } from '../state.js'
@@ -17,12 +18,6 @@ import { isRecycledBetweenJobs } from './recycling.js'
 const freeSlotNoticeDelayMs = 5
 /** The minimum time between two `room` notices to the same kid. */
 const freeSlotNoticeIntervalMs = 100
-/**
- * How long a draining kid keeps idle connections when something is waiting for its exit. A load
- * balancer may be sending a request right then, and the response can announce the close. Closing
- * immediately would leave that request unanswered.
- */
-const stopGraceMs = 1_000
 
 /**
  * Sends `room` to full kids while others have free slots, and cuts the drain grace period short if
@@ -92,7 +87,8 @@ function isDrainGraceShortened({ phase, shutdown, settings }: State): boolean {
 function closeParkedAfterGrace(step: Step): void {
   for (const kid of step.state.kids.values()) {
     if (kid.stage !== 'leaving' || kid.parked === 0 || kid.unparkSent) continue
-    if (isDueOrScheduleTurn(step, kid.since + stopGraceMs)) sendUnparkCommand(step, kid, 'stop')
+    if (isDueOrScheduleTurn(step, kid.since + URGENT_DRAIN_GRACE_MS))
+      sendUnparkCommand(step, kid, 'stop')
   }
 }
 

@@ -1,8 +1,8 @@
 /** Reads the facts for the decisions of a drain from the real kid, each when it is needed. */
 
+import type { ConnectionFacts, DrainFacts, PendingWorkScope } from './drain-rules/facts.js'
 import type { PendingItem } from './drain-rules/pending-items.js'
 import { type DrainState, isInSignal } from './drain-rules/state.js'
-import type { ConnectionFacts, DrainFacts, PendingWorkScope } from './drain-rules/types.js'
 import type { DrainableKid } from './drainable-kid.js'
 import type { DrainingConnections } from './draining-connections.js'
 import type { DrainingWebSockets } from './draining-websockets.js'
@@ -68,6 +68,10 @@ export class KidFacts implements DrainFacts {
 
   get haveWebSocketsCaughtUp(): boolean {
     return this.#webSockets.haveCaughtUp()
+  }
+
+  get isFull(): boolean {
+    return this.#kid.handle.waiting()
   }
 
   get queueShrankAt(): number {

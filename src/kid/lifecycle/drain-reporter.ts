@@ -2,9 +2,10 @@
 
 import { pluralize } from '../../common/format.js'
 import { isPast } from './drain-rules/deadlines.js'
+import type { DrainFacts } from './drain-rules/facts.js'
 import { canFinishInTime, isRequestWork, type PendingItem } from './drain-rules/pending-items.js'
 import { type DrainState, isBlockingClients, timeoutOptionOf } from './drain-rules/state.js'
-import type { DrainFacts, LoggedStep } from './drain-rules/types.js'
+import type { LoggedStep } from './drain-rules/types.js'
 import type { DrainableKid } from './drainable-kid.js'
 import type { DrainingConnections } from './draining-connections.js'
 
@@ -70,8 +71,14 @@ export class DrainReporter {
     )
   }
 
+  /** Call it at each poll. */
+  logLongWaits(connections: DrainingConnections): void {
+    this.#logUnansweredWrites()
+    this.#logBlockingIfDue(connections)
+  }
+
   /** Names what holds a kid whose replacement cannot start beside it. */
-  logBlockingIfDue(connections: DrainingConnections): void {
+  #logBlockingIfDue(connections: DrainingConnections): void {
     const now = performance.now()
     const { work } = this.#state
     const dueAt = (this.#blockingLoggedAt ?? this.#state.startedAt) + blockingLogIntervalMs
@@ -85,9 +92,9 @@ export class DrainReporter {
   }
 
   /** Explains a long wait for the responses to writes, once. */
-  logUnansweredWrites(work: readonly PendingItem[]): void {
+  #logUnansweredWrites(): void {
     const drainMs = performance.now() - this.#state.startedAt
-    const writes = work
+    const writes = this.#state.work
       .filter(canFinishInTime)
       .filter(({ unansweredMs = 0 }) => Math.min(drainMs, unansweredMs) >= unansweredLogDelayMs)
     if (writes.length === 0 || this.#hasLoggedUnansweredWrites) return

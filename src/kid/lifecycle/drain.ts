@@ -13,6 +13,7 @@ import {
   measureProgress,
 } from './drain-rules/deadlines.js'
 import { isFinished } from './drain-rules/obstacles.js'
+import { isGivenUp } from './drain-rules/outage.js'
 import {
   applyParentDeadline,
   applyStopTimeout,
@@ -59,7 +60,10 @@ export class DrainSequence {
     this.#kid = kid
     this.#state = state
     this.shutdownSignal = new ShutdownSignal(kid, () => this.pollNow())
-    this.#connections = new DrainingConnections(kid, () => isExitUrgent(state))
+    this.#connections = new DrainingConnections(kid, {
+      isExitUrgent: () => isExitUrgent(state),
+      isGivenUp: (connection) => isGivenUp(this.#now, connection),
+    })
     this.#webSockets = new DrainingWebSockets(this.#connections, () => isBlockingClients(state))
     this.#facts = new KidFacts(kid, state, this.shutdownSignal, this.#connections, this.#webSockets)
     this.#reporter = new DrainReporter(kid, state, this.#facts)
@@ -83,6 +87,14 @@ export class DrainSequence {
     return { state: this.#state, facts: this.#facts, now: performance.now(), actions: [] }
   }
 
+  /** Keeps serving until the present connections and work have ended, and then drains. */
+  predrain(timeoutMs: number): void {
+    const { connections, loop } = this.#kid
+    connections.parking.closeAfterResponses()
+    loop.beforeOrder = () => this.#dispatch({ type: 'order' })
+    this.#dispatch({ type: 'predrain', timeoutMs })
+  }
+
   /** Starts the sequence, unless it is running. `reason` is passed to detached connections. */
   start(reason: string): void {
     if (this.hasStarted) return
@@ -90,6 +102,7 @@ export class DrainSequence {
     runInFreshContext(() => {
       const actions = this.#step({ type: 'start' })
       this.#stopAccepting(reason)
+      this.#webSockets.resetCatchUp()
       // Once the parent has died, nothing else may keep the event loop alive until teardown.
       if (!this.#kid.runsApp) process.on('beforeExit', () => this.#pause?.timer.ref())
       // Deferred, because a handler may be running.
@@ -166,8 +179,9 @@ export class DrainSequence {
 
   /** The last connection has closed. In a drain it may have been idle, so that does not count. */
   onLastConnectionClosed(): void {
-    if (this.hasStarted) this.pollNow()
-    else this.#state.lastClientAt = performance.now()
+    if (!this.hasStarted) this.#state.lastClientAt = performance.now()
+    // This is also called for each WebSocket, and a poll visits all the others.
+    else if (this.#kid.detached.count === 0) this.pollNow()
   }
 
   /** Whether a connection is no reason to delay the drain. */
@@ -227,6 +241,10 @@ export class DrainSequence {
       }
       case 'cutConnections':
         return this.#cutConnections()
+      case 'sendStatus':
+        return kid.sendStatus(action.status)
+      case 'startDrain':
+        return this.start('drain')
       case 'blockClients':
         return kid.service?.onBlockingClients?.()
       case 'markTimers':
@@ -261,14 +279,16 @@ export class DrainSequence {
 
   async #poll({ pauses, scope, asksIfNeededAsPrimary }: ActionOf<'poll'>): Promise<void> {
     const kid = this.#kid
+    const { step } = this.#state
     let work: PollResult['work']
     if (scope !== undefined) work = await this.#facts.measureWork(() => this.#sleep(), scope)
     else if (pauses) await this.#sleep()
     const isNeededAsPrimary = asksIfNeededAsPrimary && (await kid.service?.isNeededAsPrimary?.())
-    kid.connections.parking.pollDrain(measureProgress(this.#now))
-    if (work !== undefined) this.#reporter.logUnansweredWrites(work)
-    this.#reporter.logBlockingIfDue(this.#connections)
-    this.#dispatch({ type: 'polled', work, isNeededAsPrimary })
+    if (step !== 'predrain') {
+      kid.connections.parking.pollDrain(measureProgress(this.#now))
+      this.#reporter.logLongWaits(this.#connections)
+    }
+    this.#dispatch({ type: 'polled', step, work, isNeededAsPrimary })
     this.#afterPoll?.()
   }
 
@@ -292,6 +312,7 @@ export class DrainSequence {
       flushDeadline === undefined
         ? []
         : this.#webSockets.listClosables(flushDeadline, isPastStallDeadline)
+    this.#reporter.logUnfinishedWork('finish requests', this.#connections.markOverdueAsCut(streams))
     const closables = [...webSockets, ...this.#connections.listStreams(streams)]
     this.#streamCloser.closeDueConnections(closables, withinMs)
   }

@@ -1,6 +1,7 @@
 /** What the parts of a drain need of their kid. `KidProcess` documents the members. */
 
 import type { LogEvent } from '../../common/log-events.js'
+import type { Status } from '../../protocol/statuses.js'
 import type { Loop } from '../runtime/loop/loop.js'
 import type { PendingItem } from './drain-rules/pending-items.js'
 import type { ConnectionHolder } from './draining-connections.js'
@@ -17,6 +18,7 @@ export interface DrainableKid extends SignalledKid, ConnectionHolder {
   readonly pendingWorkers: (() => PendingItem[]) | undefined
   beforeShutdownSignal: ((hasHandler: boolean) => Promise<void>) | undefined
   stopAccepting(): void
+  sendStatus(status: Status): void
   runExitHooks(): Promise<void>
   runAndLogErrors(event: LogEvent, failure: string, action: () => unknown): Promise<void>
 }

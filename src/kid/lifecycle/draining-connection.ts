@@ -3,12 +3,14 @@
 import type { Connection } from '../runtime/loop/connection.js'
 import type { Connections } from '../runtime/loop/connections.js'
 import { idleAfterMs } from '../runtime/loop/idle-connections.js'
-import type { ConnectionFacts } from './drain-rules/types.js'
+import type { ConnectionFacts } from './drain-rules/facts.js'
 
 /** What all connections of a kid share. */
 export interface ConnectionContext {
   readonly kid: { readonly connections: Connections; readonly runsApp: boolean }
   isExitUrgent(): boolean
+  /** See drain-rules/outage.ts. */
+  isGivenUp(connection: ConnectionFacts): boolean
 }
 
 export class DrainingConnection implements ConnectionFacts {
@@ -39,7 +41,7 @@ export class DrainingConnection implements ConnectionFacts {
   get isStream(): boolean {
     const { connection } = this
     const { connections } = this.#context.kid
-    if (connections.isStream(connection)) return true
+    if (connections.isStream(connection) || this.#context.isGivenUp(this)) return true
     if (!this.#context.isExitUrgent() || connections.hasSessionRequest(connection)) return false
     return this.#isEventStream
   }
@@ -76,6 +78,56 @@ export class DrainingConnection implements ConnectionFacts {
     const { activity } = this.connection
     const isUpgrade = activity !== undefined && activity.responseKind() === undefined
     return this.isEventResponse || this.isStream || (isUpgrade && this.isIdle)
+  }
+
+  /** Whether closing it cuts off a client that waits for a response. */
+  get isOverdue(): boolean {
+    return this.connection.fd !== undefined && this.#context.isGivenUp(this)
+  }
+
+  /** Whether it only waits for the events of a session, even before the drain. */
+  get isSessionStream(): boolean {
+    return this.#context.kid.connections.hasOnlySessionStreams(this.connection)
+  }
+
+  /** Whether it is an HTTP connection before its first request, or between two. */
+  get isAwaitingRequest(): boolean {
+    const { isOpen, activity, lastWork, runningWork, waitingWork } = this.connection
+    if (!isOpen || activity === undefined || runningWork + waitingWork.length > 0) return false
+    return lastWork === undefined || activity.isIdleKeepAlive
+  }
+
+  /** When its last response ended, if no other request has begun. */
+  get idleSince(): number | undefined {
+    return this.connection.activity?.idleSince
+  }
+
+  /** Whether it has only a safe request, such as a GET, whose client has disconnected. */
+  get isAbandonedRead(): boolean {
+    const { fd, lastWork, runningWork, waitingWork } = this.connection
+    const isAlone = lastWork?.state === 'runs' && runningWork + waitingWork.length === 1
+    return fd === undefined && isAlone && lastWork.isSafe === true
+  }
+
+  /** The last request of an HTTP/2 session, while it runs. */
+  get latestStream(): object | undefined {
+    const { activity, lastWork } = this.connection
+    return activity?.isSequential === false && lastWork?.state === 'runs' ? lastWork : undefined
+  }
+
+  /** For how long its client has waited for a result without any traffic. A session may do that. */
+  get responseStallMs(): number {
+    const { connection } = this
+    const { connections } = this.#context.kid
+    if (connection.runningWork === 0 || connections.hasSessionRequest(connection)) return 0
+    if (connection.activity?.responseKind() !== 'result') return 0
+    // The time in the backlog is not the app's.
+    return Math.min(this.quietMs, performance.now() - connection.acceptedAt)
+  }
+
+  /** Whether the kid has finished no request since this connection's latest began. */
+  get hasSeenNoWorkEnd(): boolean {
+    return this.connection.hasSeenNoWorkEnd
   }
 
   get isLongPoll(): boolean {

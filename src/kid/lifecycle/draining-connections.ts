@@ -31,9 +31,9 @@ export class DrainingConnections {
   readonly #context: ConnectionContext
   readonly #descriptions = new WeakMap<Connection, DrainingConnection>()
 
-  constructor(kid: ConnectionHolder, isExitUrgent: () => boolean) {
+  constructor(kid: ConnectionHolder, rules: Omit<ConnectionContext, 'kid'>) {
     this.#kid = kid
-    this.#context = { kid, isExitUrgent }
+    this.#context = { kid, ...rules }
   }
 
   /** Includes complete connections whose sockets still linger. */
@@ -88,6 +88,13 @@ export class DrainingConnections {
 
   listStreams(selection: StreamSelection): Closable[] {
     return this.#toClosables(this.#open.filter(streamFilters[selection]))
+  }
+
+  /** Counts the overdue ones among these streams as cut, and describes them. */
+  markOverdueAsCut(selection: StreamSelection): PendingItem[] {
+    const overdue = this.#open.filter((each) => each.isOverdue && streamFilters[selection](each))
+    for (const { connection } of overdue) connection.markCut()
+    return describePendingCount(overdue.length, 'an open connection', 'open connections')
   }
 
   describeResponses(): PendingItem[] {

@@ -14,7 +14,7 @@ export class DrainingWebSockets {
   /** `StreamCloser` needs the same object at each poll. */
   readonly #closables = new WeakMap<ServedConnection, Closable>()
   /** Once is enough, because many live feeds are never up to date at the same time. */
-  readonly #caughtUp = new WeakSet<ServedConnection>()
+  #caughtUp = new WeakSet<ServedConnection>()
   #cutCount = 0
 
   constructor(connections: DrainingConnections, isBlockingClients: () => boolean) {
@@ -31,6 +31,11 @@ export class DrainingWebSockets {
       else if (stallMs < idleAfterMs) isAnyReading = true
     }
     return !isAnyReading
+  }
+
+  /** Each client must catch up again. */
+  resetCatchUp(): void {
+    this.#caughtUp = new WeakSet()
   }
 
   /** Until `flushDeadline`, omits those whose output a close would cut. */

@@ -11,8 +11,8 @@ import type {
   KidListener,
   LoadedModule,
 } from '../runtime/handler/handler.js'
+import type { PendingWorkScope } from './drain-rules/facts.js'
 import type { PendingItem } from './drain-rules/pending-items.js'
-import type { PendingWorkScope } from './drain-rules/types.js'
 
 export interface KidFeature {
   /** Provides what serves the connections, such as a handler module or a program. */

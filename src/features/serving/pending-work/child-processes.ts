@@ -4,8 +4,8 @@ import type { ChildProcess } from 'node:child_process'
 import type { Cluster } from 'node:cluster'
 import { subscribe } from 'node:diagnostics_channel'
 import { loadBuiltinModule } from '../../../common/builtins.js'
+import type { PendingWorkScope } from '../../../kid/lifecycle/drain-rules/facts.js'
 import type { PendingItem } from '../../../kid/lifecycle/drain-rules/pending-items.js'
-import type { PendingWorkScope } from '../../../kid/lifecycle/drain-rules/types.js'
 import type { Handles } from './handles.js'
 import { LiveMap } from './live-map.js'
 
@@ -55,7 +55,7 @@ export class ChildProcesses {
         const isLongLived = !includesBackground && startedAt < childrenStartedSince
         const description = `the child process ${child.spawnfile}`
         const isDueAfterDeadline = isBackground || isLongLived
-        return { description, count: 1, isBackground, isDueAfterDeadline }
+        return { description, count: 1, id: child, isBackground, isDueAfterDeadline }
       })
   }
 

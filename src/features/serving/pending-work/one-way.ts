@@ -20,9 +20,8 @@ export function mayBeOneWay({ isWriteOnly, remotePort }: UnansweredWrite): boole
 
 /**
  * Applies once the deadline for timers has passed. A write to a broker may be a slow RPC, which is
- * cut only to end an outage.
+ * cut only to end an outage: see `mayNeverEnd`.
  */
-export function canStopWaiting(write: UnansweredWrite, isBlockingClients: boolean): boolean {
-  const isOneWay = isBlockingClients ? mayBeOneWay(write) : write.isWriteOnly
-  return isOneWay && write.msSinceSent >= minSilenceMs && !write.hasUnsentOutput
+export function canStopWaiting(write: UnansweredWrite): boolean {
+  return write.isWriteOnly && write.msSinceSent >= minSilenceMs && !write.hasUnsentOutput
 }

@@ -6,10 +6,11 @@ import type { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
 import { types } from 'node:util'
 import { LiveMap } from './live-map.js'
+import { type OutboundRequest, RequestLoops } from './request-loops.js'
 
 /** The diagnostics_channel message of undici, which implements `fetch`. */
 interface UndiciMessage {
-  readonly request: { readonly upgrade: unknown }
+  readonly request: OutboundRequest & { readonly upgrade: unknown }
   readonly socket: Socket
 }
 
@@ -24,22 +25,22 @@ export class OutboundRequests {
   )
   /** The requests that were pending at startup, such as subscriptions. */
   #backgroundRequests = new WeakSet<object>()
+  readonly #loops = new RequestLoops()
 
   /** Subscribes to the diagnostics channels of node:http and undici. */
   constructor() {
     subscribe('http.client.request.start', (message) => {
       const { request } = message as { request: ClientRequest }
       if (request.socket === null) return
-      this.#socketByRequest.set(request, request.socket)
-      request.once('close', () => this.#socketByRequest.delete(request))
+      this.#onStart(request, request.socket)
+      request.once('close', () => this.#onEnd(request))
     })
     subscribe('undici:client:sendHeaders', (message) => {
       const { request, socket } = message as UndiciMessage
       // undici publishes no message for the response to a WebSocket upgrade.
-      if (!request.upgrade) this.#socketByRequest.set(request, socket)
+      if (!request.upgrade) this.#onStart(request, socket)
     })
-    const onEnd = (message: unknown) =>
-      void this.#socketByRequest.delete((message as UndiciMessage).request)
+    const onEnd = (message: unknown) => this.#onEnd((message as UndiciMessage).request)
     subscribe('undici:request:trailers', onEnd)
     subscribe('undici:request:error', onEnd)
   }
@@ -49,6 +50,14 @@ export class OutboundRequests {
     this.#backgroundRequests = new WeakSet(
       this.#pendingRequests(sockets).map(([request]) => request),
     )
+    for (const [request] of this.#pendingRequests([])) this.#loops.add(request)
+  }
+
+  /** The sockets whose request continues a loop from the startup. */
+  get socketsOfLoops(): Socket[] {
+    return this.#pendingRequests([]).flatMap(([request, socket]) =>
+      this.#loops.has(request) ? socket : [],
+    )
   }
 
   /** The sockets on which a response is awaited or arriving. */
@@ -56,6 +65,16 @@ export class OutboundRequests {
     return this.#pendingRequests(sockets)
       .filter(([request]) => includesBackground || !this.#backgroundRequests.has(request))
       .map(([, socket]) => socket)
+  }
+
+  #onStart(request: OutboundRequest, socket: Socket): void {
+    this.#socketByRequest.set(request, socket)
+    this.#loops.onStart(request)
+  }
+
+  #onEnd(request: OutboundRequest): void {
+    this.#socketByRequest.delete(request)
+    this.#loops.onEnd(request)
   }
 
   /** Leaves out the responses that cannot finish, because the app does not read them. */

@@ -2,8 +2,8 @@
 
 import type { Socket } from 'node:net'
 import { loadBuiltinModule } from '../../../common/builtins.js'
+import type { PendingWorkScope } from '../../../kid/lifecycle/drain-rules/facts.js'
 import type { PendingItem } from '../../../kid/lifecycle/drain-rules/pending-items.js'
-import type { PendingWorkScope } from '../../../kid/lifecycle/drain-rules/types.js'
 import { formatHostPort } from '../../../system/sockets/client-name.js'
 import { hasUnsentOutput, readTcpActivity } from '../../../system/tcp-info.js'
 import type { Handles } from './handles.js'
@@ -25,6 +25,8 @@ interface Connection {
   readonly localPort?: number
   /** Set if only TCP_INFO shows that a response may come. */
   readonly write?: UnansweredWrite | undefined
+  /** Its HTTP request continues a loop from the startup. */
+  readonly isLoop?: boolean
 }
 
 export class AwaitedResponses {
@@ -109,7 +111,12 @@ export class AwaitedResponses {
     const requested = this.#requests.socketsAwaitingResponse(allSockets, includesBackground)
     // Ignore the inspector connection, which the parent opens for a profile.
     const debuggerPort = Number(new URL(loadBuiltinModule('inspector').url() ?? 'ws://none').port)
-    const connections = [...byTraffic, ...this.#connectionsOf(requested)].filter(
+    const loopKeys = this.#keysOf(this.#requests.socketsOfLoops)
+    const byRequest = this.#connectionsOf(requested).map((each) => ({
+      ...each,
+      isLoop: loopKeys.has(each.key),
+    }))
+    const connections = [...byTraffic, ...byRequest].filter(
       ({ localPort = -1 }) => !this.#listeningPorts.has(localPort) && localPort !== debuggerPort,
     )
     // The last entry of a key wins, so an HTTP request is never taken for a one-way write.
@@ -137,18 +144,20 @@ function describeResponse(peer: string): PendingItem {
 }
 
 function describeAwaitedResponse(
-  { peer, write }: Connection,
+  { key, peer, write, isLoop = false }: Connection,
   scope: PendingWorkScope,
 ): PendingItem {
-  if (write === undefined) return describeResponse(peer)
-  const { includesBackground, oneWayDeadline = Infinity, isBlockingClients = false } = scope
+  const response = { ...describeResponse(peer), id: key }
+  if (write === undefined) return { ...response, mayNeverEnd: isLoop }
+  const { includesBackground, oneWayDeadline = Infinity } = scope
   // After the signal, the write may be a listener's last flush.
   const isOver = !includesBackground && performance.now() >= oneWayDeadline
   return {
-    ...describeResponse(peer),
+    ...response,
     unansweredMs: write.msSinceSent,
     mayBeOneWay: mayBeOneWay(write),
-    isDueAfterDeadline: isOver && canStopWaiting(write, isBlockingClients),
+    mayNeverEnd: mayBeOneWay(write) && !write.hasUnsentOutput,
+    isDueAfterDeadline: isOver && canStopWaiting(write),
   }
 }
 

@@ -2,11 +2,11 @@
 
 import { formatDuration } from '../../../common/format.js'
 import { backgroundGraceMs } from '../../../kid/lifecycle/drain-rules/deadlines.js'
+import type { PendingWorkScope } from '../../../kid/lifecycle/drain-rules/facts.js'
 import {
   describePendingCount,
   type PendingItem,
 } from '../../../kid/lifecycle/drain-rules/pending-items.js'
-import type { PendingWorkScope } from '../../../kid/lifecycle/drain-rules/types.js'
 import { countTimers } from '../../../kid/lifecycle/shutdown-signal.js'
 import {
   findTimerLists,

@@ -5,13 +5,13 @@
 
 import { subscribe } from 'node:diagnostics_channel'
 import type { Socket } from 'node:net'
+import type { PendingWorkScope } from '../../../kid/lifecycle/drain-rules/facts.js'
 import {
   canFinishInTime,
   isAwaitedWork,
   isRequestWork,
   type PendingItem,
 } from '../../../kid/lifecycle/drain-rules/pending-items.js'
-import type { PendingWorkScope } from '../../../kid/lifecycle/drain-rules/types.js'
 import type { TrackedWork } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import { kidTimerMark } from '../../../kid/runtime/loop/kid-io.js'

@@ -2,8 +2,8 @@
 
 import { subscribe } from 'node:diagnostics_channel'
 import type { Worker } from 'node:worker_threads'
+import type { PendingWorkScope } from '../../../kid/lifecycle/drain-rules/facts.js'
 import type { PendingItem } from '../../../kid/lifecycle/drain-rules/pending-items.js'
-import type { PendingWorkScope } from '../../../kid/lifecycle/drain-rules/types.js'
 import { findReferencedHandles, type Handles } from './handles.js'
 import { LiveMap } from './live-map.js'
 

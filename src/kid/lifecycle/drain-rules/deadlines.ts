@@ -1,6 +1,7 @@
 /** When each step of a drain must end. */
 
 import type { DrainProgress } from '../../runtime/contract.js'
+import type { DrainFacts } from './facts.js'
 import {
   type DrainState,
   hasReached,
@@ -8,7 +9,7 @@ import {
   isExitUrgent,
   timeoutMsOf,
 } from './state.js'
-import type { Drain, DrainFacts } from './types.js'
+import type { Drain } from './types.js'
 
 /** The app's listener has at least this long, or half of the timeout. */
 const maxSignalListenerReserveMs = 5_000
@@ -102,7 +103,7 @@ export function isPast(drain: Omit<Drain, 'actions'>, limit: keyof DrainDeadline
 }
 
 /** How long after the last response pending work may delay shutdown code. */
-export function workTimeoutMsOf(state: DrainState): number {
+function workTimeoutMsOf(state: DrainState): number {
   const { waitForWork } = state.settings
   if (typeof waitForWork === 'number') return waitForWork
   return isExitUrgent(state) ? urgentWorkTimeoutMs : timeoutMsOf(state) / 2
@@ -135,7 +136,7 @@ export function signalListenerReserveMs(timeoutMs: number): number {
 /** The time over which streams are closed. Clients that cannot reconnect yet gain nothing by it. */
 export function closeSpreadMs(state: DrainState, now: number): number {
   const halfOfTimeLeftMs = (state.killDeadline - now) / 2
-  return Math.min(halfOfTimeLeftMs, isBlockingClients(state) ? shortCloseSpreadMs : Infinity)
+  return Math.min(halfOfTimeLeftMs, isBlockingClients(state) ? 0 : Infinity)
 }
 
 /** The same for raw connections, which may have used most of Docker's 10 s to become quiet. */
@@ -152,7 +153,7 @@ export function measureProgress(drain: Omit<Drain, 'actions'>): DrainProgress {
   return {
     isPastStallDeadline: now >= stall,
     isPastLingerDeadline: now >= linger,
-    isPastGraceDeadline: now >= grace,
+    isPastGraceDeadline: state.hasHadGrace || now >= grace,
     hasNoTimeForRequests: isGraceShortened || isSignalled || now >= signal,
   }
 }

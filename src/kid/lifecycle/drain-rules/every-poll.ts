@@ -1,10 +1,11 @@
 /** What each poll of a drain does, whatever the step. */
 
 import { closeSpreadMs, deadlinesOf, isPast, rawCloseSpreadMs } from './deadlines.js'
+import type { PendingWorkScope } from './facts.js'
 import { hasConnections, isAppHandlingShutdown, requestScopeUntil } from './obstacles.js'
 import { isAwaitedWork, isRequestWork, type PendingItem } from './pending-items.js'
 import { extendForQueue, isBlockingClients, isExitUrgent, recordResponse } from './state.js'
-import type { Drain, PendingWorkScope, PollResult } from './types.js'
+import type { Drain, PollResult } from './types.js'
 
 /**
  * Once the streams of a signalled app are being closed, output may keep a WebSocket open this long.

@@ -1,8 +1,9 @@
 /** Which connections, and which pending work, a drain waits for. */
 
 import { backgroundGraceMs, deadlinesOf, hasShutdownCode, isPast } from './deadlines.js'
-import { hasReached, isBlockingClients, isExitUrgent, isInSignal } from './state.js'
-import type { ConnectionFacts, Drain, DrainFacts, PendingWorkScope } from './types.js'
+import type { ConnectionFacts, DrainFacts, PendingWorkScope } from './facts.js'
+import { hasReached, isExitUrgent, isInSignal } from './state.js'
+import type { Drain } from './types.js'
 
 /** Whether the app gets a signal, or a message within its unit, and so ends by itself. */
 export function isAppHandlingShutdown(facts: DrainFacts): boolean {
@@ -34,6 +35,12 @@ export function isFinished(drain: Drain, connection: ConnectionFacts): boolean {
   return (isOpen && connection.isIdle) || (isRaw && isPast(drain, 'raw'))
 }
 
+/** Whether a drain that somebody waits for would not close this connection soon. */
+export function holdsDrain(drain: Drain, connection: ConnectionFacts): boolean {
+  if (!connection.isOpen || connection.isSessionStream) return false
+  return connection.isRaw ? !connection.isQuiet : !isFinished(drain, connection)
+}
+
 /** Libraries such as log4js write only in the primary, so that is the last kid to exit. */
 export function mayWaitAsPrimary(drain: Drain): boolean {
   if (!hasShutdownCode(drain.facts)) return !isPast(drain, 'exit')
@@ -61,13 +68,16 @@ export function workScopeUntil(
     timersDeadline,
     // A client may be waiting for the result of such a write.
     oneWayDeadline: hasConnections(drain) ? Infinity : deadlines.work,
-    isBlockingClients: isBlockingClients(state),
     lastClientAt,
     backgroundDeadline: lastClientAt + graceMs,
     // Shutdown code can flush its own data, and the wait would start a job that it cuts.
     flushGraceMs: canFlush ? 0 : graceMs,
     awaitsLongTimers: typeof state.settings.waitForWork === 'number',
-    childrenStartedSince: 2 * state.startedAt - deadlines.signal,
+    // A job that a request has begun during the predrain gets its full time.
+    childrenStartedSince: Math.min(
+      2 * state.startedAt - deadlines.signal,
+      state.predrain?.startedAt ?? Infinity,
+    ),
     includesBackground: facts.runsApp && isInSignal(state),
   }
 }

@@ -6,6 +6,10 @@ export interface PendingItem {
   readonly count: number
   /** The description of a single one, if the description depends on the count. */
   readonly kind?: string
+  /** Tells it from later work of the same kind. */
+  readonly id?: unknown
+  /** It is a write that gets no response, or the next request of a loop from the startup. */
+  readonly mayNeverEnd?: boolean
   /** It cannot finish in time, so it is logged but not waited for. */
   readonly isDueAfterDeadline?: boolean
   /** It belongs to no request. It keeps no stream open, and its end is no reason for a warning. */
@@ -20,6 +24,11 @@ export interface PendingItem {
   readonly mayBeOneWay?: boolean
   /** A timer that would be due in time, but is taken for a scheduler's. */
   readonly isDropped?: boolean
+}
+
+/** The same at each poll, for as long as the work lasts. */
+export function identityOf({ id, kind, description }: PendingItem): unknown {
+  return id ?? kind ?? description
 }
 
 export function canFinishInTime({ isDueAfterDeadline }: PendingItem): boolean {

@@ -4,17 +4,21 @@
  */
 
 import { beginPoll, chooseScopeForClosing, endPoll } from './every-poll.js'
+import type { DrainFacts } from './facts.js'
 import { hasConnections, mayWaitAsPrimary } from './obstacles.js'
+import { limitEndlessWork } from './outage.js'
+import { hasHadGrace, isOverBeforeOrder, pollPredrain, startPredrain } from './predrain.js'
 import {
   type DrainState,
   type DrainStep,
   drainSteps,
   hasReached,
+  type Predrain,
   recordResponse,
   startTimeout,
 } from './state.js'
 import { logIfSignalWasEarly, logLeftovers, prepareForSignal, rulesByStep } from './steps.js'
-import type { Drain, DrainAction, DrainEvent, DrainFacts, PollResult } from './types.js'
+import type { Drain, DrainAction, DrainEvent, PollResult } from './types.js'
 
 /** Updates `state` in place. The same state, event, facts and time always give the same result. */
 export function stepDrain(
@@ -25,12 +29,30 @@ export function stepDrain(
 ): DrainAction[] {
   const drain: Drain = { state, facts, now, actions: [] }
   switch (event.type) {
+    case 'predrain':
+      if (state.step !== 'serving') break
+      state.step = 'predrain'
+      state.isExitAwaited = true
+      state.predrain = startPredrain(drain, event.timeoutMs)
+      continuePredrain(drain, state.predrain)
+      break
+    case 'order':
+      if (
+        state.step === 'predrain' &&
+        state.predrain?.isOver === false &&
+        isOverBeforeOrder(drain, state.predrain)
+      )
+        endPredrain(drain, state.predrain)
+      break
     case 'start':
       start(drain)
       enterStep(drain, 'finishRequests')
       break
     case 'polled':
-      onPolled(drain, event)
+      // The start of the drain, or a quick stop, may have overtaken the poll.
+      if (event.step !== state.step) break
+      if (state.step === 'predrain' && state.predrain) continuePredrain(drain, state.predrain)
+      else onPolled(drain, event)
       break
     case 'callEnded':
       if (event.step !== state.step) break
@@ -66,17 +88,31 @@ export function stepDrain(
   return drain.actions
 }
 
-function start(drain: Drain): void {
-  startTimeout(drain.state, drain.now)
-  if (hasConnections(drain)) drain.state.lastClientAt = drain.now
+function continuePredrain(drain: Drain, predrain: Predrain): void {
+  if (predrain.isOver) return
+  if (pollPredrain(drain, predrain)) endPredrain(drain, predrain)
+  else drain.actions.push({ type: 'poll', pauses: true, asksIfNeededAsPrimary: false })
 }
 
-function onPolled(drain: Drain, result: PollResult): void {
+function endPredrain({ facts, actions }: Drain, predrain: Predrain): void {
+  predrain.isOver = true
+  actions.push({ type: 'sendStatus', status: { type: 'predrained' } })
+  // A unit drains as a whole, on the parent's command.
+  if (!facts.isInClusterUnit) actions.push({ type: 'startDrain' })
+}
+
+function start(drain: Drain): void {
+  const { state, now } = drain
+  state.hasHadGrace = state.predrain !== undefined && hasHadGrace(drain, state.predrain)
+  startTimeout(state, now)
+  if (hasConnections(drain)) state.lastClientAt = now
+}
+
+function onPolled(drain: Drain, { work, isNeededAsPrimary }: PollResult): void {
   const rules = rulesByStep[drain.state.step]
-  // A quick stop has overtaken this poll.
-  if (rules.isDone === undefined) return
+  const result = { work: work && limitEndlessWork(drain, work), isNeededAsPrimary }
   beginPoll(drain, result)
-  const isDone = rules.isDone(drain, drain.facts.tracksWork ? result : { ...result, work: [] })
+  const isDone = rules.isDone?.(drain, drain.facts.tracksWork ? result : { ...result, work: [] })
   endPoll(drain, result)
   if (isDone) enterNextStep(drain)
   else {

@@ -2,6 +2,7 @@
 
 import { blocksClientsInDrain, extendDrainDeadline } from '../../../protocol/drain-deadline.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
+import type { ConnectionFacts, PendingWorkScope } from './facts.js'
 import type { PendingItem } from './pending-items.js'
 
 const never = Number.POSITIVE_INFINITY
@@ -9,6 +10,7 @@ const never = Number.POSITIVE_INFINITY
 /** In the order in which a kid takes them. steps.ts has the rules of each. */
 export const drainSteps = [
   'serving',
+  'predrain',
   'finishRequests',
   'waitForPeers',
   'waitForWork',
@@ -28,6 +30,24 @@ export type DrainStep = (typeof drainSteps)[number]
 /** Besides the current step, these may need to know the pending work. */
 export type WorkPurpose = 'step' | 'rawConnections' | 'eventStreams'
 
+/** The wait of one copy before its drain. Owned by predrain.ts. */
+export interface Predrain {
+  readonly startedAt: number
+  /** What is left of `connections` and `work` at this time is overdue. */
+  readonly deadline: number
+  readonly scope: PendingWorkScope
+  /** The connections that it still waits for, each with its `latestStream` at the start. */
+  readonly connections: Map<ConnectionFacts, object | undefined>
+  work: readonly PendingItem[]
+  /** As of the last poll. */
+  seemsHung: boolean
+  /** The processes of a unit then go on serving, until all of them drain. */
+  isOver: boolean
+  /** The text of the last `awaits`. */
+  notice: string
+  nextNoticeAt: number
+}
+
 export type DrainState = ReturnType<typeof newDrainState>
 
 /** All times are those of `performance.now()`. */
@@ -35,6 +55,9 @@ export function newDrainState(settings: KidSettings) {
   return {
     settings,
     step: 'serving' as DrainStep,
+    predrain: undefined as Predrain | undefined,
+    /** Whether the idle connections have had their `drainGrace` before the drain. */
+    hasHadGrace: false,
 
     // Who waits for the exit.
     /** Whether the whole server is stopping. */
@@ -87,6 +110,8 @@ export function newDrainState(settings: KidSettings) {
     work: [] as readonly PendingItem[],
     /** Whether that work may have a result for an event stream of a signalled app. */
     hasStreamWork: true,
+    /** When work that will end was last seen after the deadline `work`. Owned by outage.ts. */
+    lastLongWorkAt: -never,
 
     // The current step.
     stepStartedAt: 0,

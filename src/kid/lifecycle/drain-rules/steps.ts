@@ -7,6 +7,7 @@ import {
   isPast,
   signalListenerReserveMs,
 } from './deadlines.js'
+import type { PendingWorkScope } from './facts.js'
 import {
   findLastClientAt,
   hasConnections,
@@ -20,7 +21,7 @@ import {
 } from './obstacles.js'
 import { canFinishInTime, isAwaitedWork, isRequestWork, type PendingItem } from './pending-items.js'
 import { type DrainStep, timeoutMsOf } from './state.js'
-import type { Drain, PendingWorkScope, PollResult, StreamSelection } from './types.js'
+import type { Drain, PollResult, StreamSelection } from './types.js'
 
 /** How long the app may send final messages on its streams before the kid starts to close them. */
 const streamCloseGraceMs = 1_000
@@ -276,6 +277,7 @@ const finishLastWork: StepRules = {
 
 export const rulesByStep: Readonly<Record<DrainStep, StepRules>> = {
   serving: {},
+  predrain: {},
   finishRequests,
   waitForPeers,
   waitForWork,

@@ -55,6 +55,8 @@ export interface ConnectionOwner {
   readonly openConnections: ArraySet<Connection>
   /** Called whenever `openConnections` becomes empty. */
   readonly onEmpty: () => void
+  /** How many units of work have ended. */
+  endedWorkCount: number
 }
 
 export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionEvents {
@@ -103,6 +105,8 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   #hasClosed = false
   #clientGoneController: AbortController | undefined
   #isClientGone = false
+  /** The owner's count when the latest work began. */
+  #endedWorkCountAtStart = -1
 
   constructor(owner: ConnectionOwner, seq: number, listener: KidListener, fd: number | undefined) {
     this.#owner = owner
@@ -123,6 +127,11 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
 
   get isOpen(): boolean {
     return this.#phase === 'open'
+  }
+
+  /** Whether no work of the kid has ended since this connection's latest began. */
+  get hasSeenNoWorkEnd(): boolean {
+    return this.#endedWorkCountAtStart === this.#owner.endedWorkCount
   }
 
   /** Stays true after the connection is complete. */
@@ -170,6 +179,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     work.state = 'runs'
     this.#owner.loop.overload.onStart(work)
     this.lastWork = work
+    this.#endedWorkCountAtStart = this.#owner.endedWorkCount
     // Most work finishes synchronously, and then the parent need not know about it.
     this.#isUnreported = true
     try {
@@ -203,6 +213,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
       if (!this.#isInitialWork) return
       this.#isInitialWork = false
     } else work.state = 'over'
+    if (work !== undefined && state === 'runs') this.#owner.endedWorkCount++
     this.#timeouts?.onWorkEnd(work)
     if (!this.isOpen || state === 'over') return
     loop.overload.onEnd(state === 'runs' ? work : undefined)
@@ -235,6 +246,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   /** Closes the connection, and does not wait for the app to end its response. */
   destroy(): void {
     this.#mayWaitForApp = false
+    this.#abandonedWork?.endWithin(0)
     this.servedConnection?.destroy()
   }
 
@@ -368,7 +380,10 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   }
 
   #leaveOpenPhase(next: 'detached' | 'complete'): void {
-    this.#owner.loop.overload.onEnd(this.lastWork?.state === 'runs' ? this.lastWork : undefined)
+    const lastWork = this.lastWork?.state === 'runs' ? this.lastWork : undefined
+    // A response with `Connection: close` ends with its connection.
+    if (lastWork !== undefined && this.#abandonedWork === undefined) this.#owner.endedWorkCount++
+    this.#owner.loop.overload.onEnd(lastWork)
     this.#timeouts?.stop()
     this.#phase = next
   }

@@ -50,6 +50,7 @@ export class ParkedConnections implements Parking {
   countClose: (reason: CloseReason) => void = () => {}
   readonly #unparkListeners = new Set<() => void>()
   readonly #excessListeners = new Set<(excess: number) => void>()
+  readonly #closingListeners = new Set<() => void>()
   readonly #drainPollListeners = new Set<() => void>()
   readonly #scheduler: Scheduler
   readonly #queueDelay: QueueDelay
@@ -109,6 +110,10 @@ export class ParkedConnections implements Parking {
     this.#drainPollListeners.add(listener)
   }
 
+  onCloseAfterResponses(listener: () => void): void {
+    this.#closingListeners.add(listener)
+  }
+
   countLeftToKernel(): void {
     this.#leftToKernelCount++
   }
@@ -149,6 +154,7 @@ export class ParkedConnections implements Parking {
    */
   closeAfterResponses(): void {
     this.#remainingRebalanceCloses = Number.POSITIVE_INFINITY
+    for (const listener of this.#closingListeners) listener()
   }
 
   /** Closes most idle connections, so that a proxy has to open a new one soon. */

@@ -39,6 +39,7 @@ export class SessionDrain {
     this.#closeTunnelServer = closeTunnelServer
     kid.connections.parking.onDrainPoll(() => this.#onPoll())
     kid.connections.hasSessionRequest = (connection) => this.#requestsBySlot.has(connection)
+    kid.connections.hasOnlySessionStreams = (connection) => this.#hasOnlyStreams(connection)
     kid.connections.sessionStreamOf = (connection) => {
       if (!this.#isClosed || !this.#hasOnlyStreams(connection)) return undefined
       if ([...this.#requestsOf(connection)].some((each) => each.isRelayedUpgrade)) return 'upgrade'

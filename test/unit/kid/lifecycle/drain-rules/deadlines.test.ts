@@ -9,7 +9,7 @@ import {
   type DrainState,
   newDrainState,
 } from '../../../../../src/kid/lifecycle/drain-rules/state.js'
-import type { DrainFacts } from '../../../../../src/kid/lifecycle/drain-rules/types.js'
+import type { DrainFacts } from '../../../../../src/kid/lifecycle/drain-rules/facts.js'
 import type { KidSettings } from '../../../../../src/protocol/kid-settings.js'
 
 type Changes = Partial<Omit<DrainState, 'settings'>> & {
