@@ -43,6 +43,7 @@ export const logEvents = [
   'kid.idle_connections_closed', // info: Too many draining kids held only idle connections.
   'kid.blocked', // warn
   'kid.suspended', // warn: It is stopped by a signal and missed a timeout, but may resume.
+  'kid.predraining', // info: One copy keeps serving until its earlier work has ended.
   'kid.overdue', // warn: A kid with one slot is past `maxAge`, but its connection is open.
   'kid.killed', // warn, info: `reason` is a kill reason of protocol.md.
   'kid.exited', // debug

@@ -176,6 +176,10 @@ export type Event =
   | { type: 'resize'; by: 1 | -1 }
   /** Drains all kids, but keeps the listeners open for a later reload. */
   | { type: 'park' }
+  /** The same for an upgrade, in which one copy may first keep serving: see kids/predrain.ts. */
+  | { type: 'parkAfterPredrain' }
+  /** The present kids drain without that wait, because their replacement is urgent. */
+  | { type: 'skipPredrain' }
   /** An upgrade has begun to start a new parent, or has ended. */
   | { type: 'upgrading'; on: boolean }
   /**
@@ -295,6 +299,8 @@ export type Action =
   | { type: 'finish'; kid: KidNumber }
   /** The kid has reached `maxAge`. It should abort `kid.signal`, but has no deadline. */
   | { type: 'expire'; kid: KidNumber }
+  /** The kid should keep serving, and report when its present connections and work have ended. */
+  | { type: 'predrain'; kid: KidNumber; timeoutMs: number }
   /** `lifo`: clients are giving up, so serve the newest request first. `fifo` ends that mode. */
   | { type: 'lifo'; kid: KidNumber }
   | { type: 'fifo'; kid: KidNumber }
@@ -346,6 +352,8 @@ type Notification =
   | { type: 'suspended'; kid: KidNumber }
   /** The kid reached `maxAge` `lasted` ms ago, and its job still runs. Reported once. */
   | { type: 'overdue'; kid: KidNumber; lasted: number }
+  /** One copy has named what it waits for before its drain. Repeated while the wait lasts. */
+  | { type: 'predraining'; kid: KidNumber }
   | { type: 'shutdownAsked'; kid: KidNumber; graceful: boolean }
   | { type: 'overloadBegan'; held: OldConnection[] }
   | { type: 'overloadEnded'; lasted: number }

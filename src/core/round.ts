@@ -4,6 +4,7 @@ import { resizePoolAndShed } from './capacity.js'
 import { enforceDeadlines } from './deadlines.js'
 import { manageParkedConnections } from './kids/keep-alive.js'
 import { superviseLastJobs } from './kids/last-job.js'
+import { supervisePredrain } from './kids/predrain.js'
 import { limitKidsAwaitingWork } from './kids/recycled-drains.js'
 import { hasAvailableKid, shutDownUnservedListeners } from './listeners/app-listeners.js'
 import { backOffListener, beginAcceptAttempt, scheduleAcceptRetry } from './listeners/backoff.js'
@@ -57,6 +58,7 @@ export function runRound(step: Step, backlogLengths: readonly number[]): void {
   if (state.hasOverloadReports) switchQueueOrder(step)
   if (step.now >= state.nextTurnAt) enforceDeadlines(step)
   if (state.hasUnits) superviseUnits(step)
+  if (state.predrain !== undefined) supervisePredrain(step, state.predrain)
   if (state.settings.appsCallListen && state.phase === 'running') shutDownUnservedListeners(step)
   if (state.phase === 'running') {
     switchToNewGeneration(step)

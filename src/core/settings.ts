@@ -52,6 +52,8 @@ export type CoreSettings = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<
   mayHavePendingWork: boolean
   /** Whether the kids are preforkd's own, and run a handler. */
   runsHandler: boolean
+  /** Whether they run an app. */
+  runsApp: boolean
   /** Whether a failed first start is retried without limit. */
   retriesStart: boolean
   /** False with `listen: 'off'`. */

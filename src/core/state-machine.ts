@@ -12,6 +12,7 @@ import { compensateForSuspend, extendDeadlinesForCpuWait } from './kids/deadline
 import { hasBeenUp } from './kids/ending.js'
 import type { Kid } from './kids/kid-record.js'
 import { getKidState, isExiting } from './kids/kid-states.js'
+import { parkAfterPredrain } from './kids/predrain.js'
 import { markForReplacement } from './kids/recycling.js'
 import { onKidSuspended } from './kids/suspended-kids.js'
 import { endOldestDrain, killKid, markDraining, removeDeadKid } from './kids/termination.js'
@@ -130,7 +131,10 @@ const eventHandlers: {
     else if (reason === 'asked' || urgency === 'now' || !state.isNewestFirst)
       markForReplacement(kid, reason)
     else return
-    if (reason !== 'asked') updateCanaryOnGuardRecycle(state, kid, reason)
+    if (reason === 'asked') return
+    // Each further request would take more memory.
+    kid.mayPredrain = false
+    updateCanaryOnGuardRecycle(state, kid, reason)
   },
   overMemoryLimit: (step, { kid, detail }) =>
     killKid(step, getKid(step.state, kid), 'memory limit', detail),
@@ -163,8 +167,13 @@ const eventHandlers: {
   freeze: freezePool,
   resize: (step, { by }) => resizePoolByOne(step, by),
   park: parkServer,
+  parkAfterPredrain,
+  skipPredrain({ state }) {
+    for (const kid of state.kids.values()) kid.mayPredrain = false
+  },
   upgrading({ state }, { on }) {
     state.isUpgrading = on
+    if (!on && state.predrain !== undefined) state.predrain.parksServer = false
   },
   handOver: drainAfterHandover,
   shed: onConnectionsShed,

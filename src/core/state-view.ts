@@ -47,6 +47,7 @@ export interface StateView
   readonly kids: ReadonlyMap<KidNumber, KidView>
   readonly listeners: readonly ListenerView[]
   readonly isUpgrading: boolean
+  readonly predrain: DeepReadonly<State['predrain']>
   readonly numbers: ReadonlyPick<State['numbers'], 'nextKid'>
   readonly generations: ReadonlyPick<State['generations'], 'current' | 'last' | 'forking'>
   readonly overload: ReadonlyPick<State['overload'], 'beganAt' | 'reportedSince' | 'lastSeenAt'>

@@ -14,6 +14,7 @@ import {
   type Order,
 } from './kids/kid-record.js'
 import { endKidAtConnectionLimit, putOnStandbyIfRecycling } from './kids/last-job.js'
+import { onAwaits, onPredrained } from './kids/predrain.js'
 import { markForConnectionLimit } from './kids/recycling.js'
 import { resetBudget } from './kids/restart-budget.js'
 import {
@@ -98,7 +99,10 @@ export function onStatus(step: Step, kid: Kid, status: Status): Violation {
       effects.push({ ...status, kid: kid.number })
       return undefined
     case 'awaits':
+      onAwaits(step, kid, status.text)
+      return undefined
     case 'predrained':
+      onPredrained(step, kid)
       return undefined
     case 'reported':
       return onReportEnd(step, kid, status)

@@ -30,7 +30,8 @@ export function beginStop(step: Step, graceful: boolean, backlogLengths: readonl
   applyStopDeadline(step)
   if (state.phase !== 'running' && state.phase !== 'parked') return
   state.rollout = undefined
-  if (state.phase === 'running') allowReplacementsInStop(step)
+  // The new parent of an upgrade may start a kid as soon as ours has exited.
+  if (state.phase === 'running' && !state.predrain?.parksServer) allowReplacementsInStop(step)
   state.phase = 'draining'
   state.shutdown.since = now
   unwatchAllListeners(step)

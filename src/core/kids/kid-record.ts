@@ -240,6 +240,8 @@ export function newKid(
     deadlineReason: 'ready timeout' as KillReason,
     /** Copied, because after a reload the current settings may not apply to this kid. */
     mayHavePendingWork: settings.mayHavePendingWork,
+    /** Whether the kid may wait before its drain: see predrain.ts. Urgent changes clear it. */
+    mayPredrain: settings.runsApp,
     /** A memory shortage has set `deadline`, so no option or queue extends it. */
     isMemoryNeeded: false,
     /** The kid missed `readyTimeout` and was sent `leave` before being killed. */

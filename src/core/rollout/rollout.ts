@@ -8,6 +8,7 @@ import { isExiting } from '../kids/kid-states.js'
 import { tryFinishLastJob } from '../kids/last-job.js'
 import { compareLoad } from '../kids/load-comparison.js'
 import { isPoolMember } from '../kids/pool-indexes.js'
+import { tryPredrain } from '../kids/predrain.js'
 import {
   awaitsSuccessor,
   isNearConnectionLimit,
@@ -223,9 +224,9 @@ function isPromotedCanary({ generations }: State, { generation, replaceReason }:
   return generation === generations.current && replaceReason === 'reload'
 }
 
-/** Drains a kid that is marked for replacement, unless it is exiting or may finish its job first. */
+/** Drains a kid that is marked for replacement, unless it is exiting or may finish its work first. */
 export function drainReplacedKid(step: Step, kid: Kid): void {
-  if (isExiting(kid) || tryFinishLastJob(step, kid)) return
+  if (isExiting(kid) || tryFinishLastJob(step, kid) || tryPredrain(step, kid)) return
   step.effects.push({ type: 'leaving', kid: kid.number, reason: kid.replaceReason })
   if (replacesInPlace(step.state.settings)) drainKidPromptly(step, kid)
   else drainKid(step, kid)

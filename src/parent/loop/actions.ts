@@ -135,6 +135,7 @@ export class ActionExecutor {
     trim: (command) => void this.#sendCommand(command.kid, command),
     retire: (command) => void this.#sendCommand(command.kid, command),
     finish: (command) => void this.#sendCommand(command.kid, command),
+    predrain: (command) => void this.#sendCommand(command.kid, command),
     expedite: (command) => void this.#sendCommand(command.kid, command),
     expire: (command) => void this.#sendCommand(command.kid, command),
     closing: (command) => void this.#sendCommand(command.kid, command),

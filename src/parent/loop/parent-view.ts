@@ -21,6 +21,7 @@ export type FeatureEvent = Extract<
       | 'taskLimit'
       | 'run'
       | 'upgrading'
+      | 'skipPredrain'
       | 'inspected'
       | 'listenerTampered'
       | 'listenerVacated'

@@ -47,6 +47,7 @@ export function buildCoreSettings(
     startsFirstKidAlone,
     mayHavePendingWork: isApp || runsHandler,
     runsHandler,
+    runsApp: isApp,
     retriesStart: options.retryStart === 'on',
     hasClients: hasClients(options),
     isScheduled: options.schedule !== undefined,

@@ -161,6 +161,7 @@ export class ReloadController {
   ): Promise<ReloadResult> {
     const merged = this.#mergeWithQueuedReload(reload)
     this.#queuedReload = merged
+    if (merged.mode.force) this.hurryRunningChange()
     const { generation, release, check } = await this.changeQueue.enqueue(
       'reload',
       async (signal) => {
@@ -176,6 +177,12 @@ export class ReloadController {
         `the strict reload failed, but generation ${generation} is serving: ${summary}`,
       )
     return { generation, passed, summary }
+  }
+
+  /** Call this before an urgent change is queued, so that no wait of one copy holds it up. */
+  hurryRunningChange(): void {
+    if (this.changeQueue.currentKind !== undefined)
+      this.#lifecycle.parent?.dispatch({ type: 'skipPredrain' })
   }
 
   /** The queued reload's caller gets the result of `later`, so include that reload or reject it. */
@@ -268,6 +275,7 @@ export class ReloadController {
     // Choose the target now: if a running reload fails meanwhile, the rollback must not go back two
     // releases.
     const release = releases.rollbackTarget(state.generations.current)
+    this.hurryRunningChange()
     await this.changeQueue.enqueue('rollback', async (signal) => {
       if (
         rolloutChangingPool(state) !== undefined ||
@@ -533,6 +541,7 @@ export class ReloadController {
     this.#deadCanary = undefined
     this.#checkSkipReason = 'skipReason' in plan ? plan.skipReason : undefined
     const previousLogLevel = this.#lifecycle.options.logLevel
+    if (kind !== 'normal') parent.dispatch({ type: 'skipPredrain' })
     parent.reload(release, 'skipReason' in plan ? undefined : plan, memoryPlan?.drainsFirst)
     // A change that was queued while the options were being read must not wait for a canary.
     if (this.changeQueue.hasQueuedChange) parent.dispatch({ type: 'reloadQueued' })

@@ -77,6 +77,14 @@ const normalMoves: Readonly<Record<string, KidAction>> = {
     callback?.()
     return true
   },
+  // A real kid may end its wait at any moment, because it may be full or seem hung.
+  'ends its wait': (kid, { parent }) => {
+    const isAsked = parent.state.predrain?.kid === kid.number && !kid.io.hasPendingCommands
+    if (!isAsked || kid.isLeaving) return false
+    kid.loop.dispatch({ type: 'sendStatus', status: { type: 'predrained' } })
+    kid.drain()
+    return true
+  },
   'completes a connection': onFirstConnection(isWorking, (guest) => guest.destroy()),
   'parks a connection': onFirstConnection(isWorking, (guest) => guest.park()),
   'loses a parked client': onFirstConnection(isIdle, (guest) => guest.destroy()),
@@ -276,7 +284,7 @@ function makeOrdersLate(world: World): boolean {
 export function isSettled(world: World): boolean {
   const { kids, stopped, parent } = world
   if (parent.state.phase === 'stopped') return true
-  if (!isQuiet(world) || parent.state.rollout !== undefined) return false
+  if (!isQuiet(world) || (parent.state.rollout ?? parent.state.predrain) !== undefined) return false
   for (const { number, scheduler } of kids.values()) {
     if (stopped.has(number)) continue
     if (

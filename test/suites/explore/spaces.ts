@@ -16,6 +16,7 @@ export interface StateSpace {
 
 const emptyBudget: MoveBudget = { connections: 0, requests: 0, faults: 0, looks: 0, reloads: 0 }
 const twoKids = { startKids: 2, maxKids: 2 }
+const oneCopy = { reloadStep: 0, runsApp: true }
 
 const spaceDefinitions: readonly (readonly [
   name: string,
@@ -29,6 +30,12 @@ const spaceDefinitions: readonly (readonly [
   ['a kid that blocks', { isSequential: true }, { connections: 2 }],
   ['a reload', {}, { connections: 1, reloads: 1 }],
   ['a reload in its place', { reloadStep: 0 }, { connections: 1, reloads: 1 }],
+  ['a reload of one copy', oneCopy, { connections: 1, reloads: 1 }],
+  [
+    'a reload of one copy, and whatever goes wrong',
+    oneCopy,
+    { connections: 1, reloads: 1, faults: 1 },
+  ],
   ['a reload of all at once', { reloadStep: 'all' }, { connections: 1, reloads: 1 }],
   ['a fresh kid for each client', { maxConnections: 1 }, { connections: 2 }],
   ['a fresh kid, and a reload', { maxConnections: 1 }, { connections: 1, reloads: 1 }],

@@ -3,6 +3,7 @@
  * and partial reads.
  */
 
+import type { Event } from '../../../src/core/events.js'
 import { isIdle } from '../../../src/core/kids/kid-states.js'
 import { isPoolMember } from '../../../src/core/kids/pool-indexes.js'
 import type { CoreSettings } from '../../../src/core/settings.js'
@@ -20,8 +21,8 @@ const never = Number.POSITIVE_INFINITY
 const fullBudget: MoveBudget = { connections: 1, requests: 1, faults: 1, looks: 1, reloads: 1 }
 const emptyBudget: MoveBudget = { connections: 0, requests: 0, faults: 0, looks: 0, reloads: 0 }
 
-/** The moves that end a connection. They are taken less often, so that connections pile up. */
-const endingMoves = /completes|loses|ends a detached/
+/** The moves that end a connection or a wait. They are rarer, so that connections pile up. */
+const endingMoves = /completes|loses|ends a detached|ends its wait/
 
 /** How many moves the system may need to serve all clients. */
 const maxSettleMoves = 20_000
@@ -76,6 +77,15 @@ const otherEvents: Readonly<Record<string, (world: World, random: Random) => boo
   },
 }
 
+/** These matter only to an app that runs as one copy. */
+const oneCopyEvents: readonly Event[] = [
+  { type: 'parkAfterPredrain' },
+  { type: 'upgrading', on: false },
+  { type: 'skipPredrain' },
+]
+
+const oneCopySettings = { runsApp: true, reloadStep: 0, startKids: 1, minKids: 1, maxKids: 1 }
+
 /** Takes `steps` random steps. Returns the violations, followed by the moves that led to them. */
 export function walk(seed: number, steps: number): string[] {
   const random = new Random(seed, 'walk')
@@ -87,10 +97,13 @@ export function walk(seed: number, steps: number): string[] {
   }
   const pool =
     settings.minKids > 0 ? { ...smallPoolSettings, minKids: 1, maxKids: 1 } : smallPoolSettings
+  const oneCopyRandom = new Random(seed, 'one copy')
+  const isOneCopy = oneCopyRandom.chance(25)
   const world = new JitteryWorld(
-    random.chance(60) ? { ...settings, ...pool } : settings,
+    { ...settings, ...(random.chance(60) && pool), ...(isOneCopy && oneCopySettings) },
     new Random(seed, 'unkindness'),
   )
+  const reloadEvent: Event = { type: 'reload', settings: world.settings }
   const path: string[] = []
   // The percentages of steps with a fault, and with an invalid status.
   const faultPercent = random.pick([0, 0, 2, 5])
@@ -119,6 +132,11 @@ export function walk(seed: number, steps: number): string[] {
       : undefined
     if (offender !== undefined && sendInvalidStatus(world, offender, random.upTo(100))) {
       path.push(`kid ${offender.number} talks nonsense`)
+    }
+    if (isOneCopy && oneCopyRandom.chance(4)) {
+      const event = oneCopyRandom.pick([...oneCopyEvents, reloadEvent, reloadEvent])
+      world.parent.dispatch(event)
+      path.push(event.type)
     }
     if (chance < faultPercent) {
       const eventName = random.pick(Object.keys(otherEvents))
@@ -163,6 +181,7 @@ function settle(
   }
   stopped.clear()
   failing.clear()
+  parent.dispatch({ type: 'upgrading', on: false })
   if (parent.state.phase === 'parked') parent.dispatch({ type: 'reload', settings })
   if (!runUntil(() => isSettled(world))) return 'not everyone is served'
   // None of the initial kids came up.

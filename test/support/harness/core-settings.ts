@@ -20,6 +20,7 @@ export function settingsWith(changes: Partial<CoreSettings> = {}): CoreSettings 
     measuresLoad: false,
     stopsAtFullCores: false,
     runsHandler: false,
+    runsApp: false,
     mayHavePendingWork: false,
     hasExplicitAcceptTimeout: changes.acceptTimeout !== undefined,
     hasExplicitPickOption: changes.pick !== undefined,

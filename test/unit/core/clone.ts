@@ -53,6 +53,7 @@ export function cloneState(state: State): State {
       ...rollout,
       canary: canary && { ...canary, candidate: { ...canary.candidate }, old: { ...canary.old } },
     },
+    predrain: state.predrain && { ...state.predrain },
     outage: state.outage && { ...state.outage },
     traffic: { ...state.traffic },
     shutdown: { ...state.shutdown },

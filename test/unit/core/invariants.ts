@@ -13,6 +13,7 @@ import { rolloutChangingPool } from '../../../src/core/rollout/rollout-record.js
 import { needsBacklogLength, type State } from '../../../src/core/state.js'
 import { cloneState } from './clone.js'
 import { keepAliveViolations } from './keep-alive-invariants.js'
+import { predrainViolations } from './predrain-invariants.js'
 import { isAllowedStatus } from './protocol-oracle.js'
 import { recyclingViolations } from './recycling-invariants.js'
 
@@ -258,6 +259,7 @@ export function stepViolations(
     violations.push(...turnViolations(before, event.backlogLengths, now, effects, after))
   if (event.type === 'turn') violations.push(...retirementViolations(before, effects, after))
   violations.push(...recyclingViolations(before, effects, after))
+  violations.push(...predrainViolations(before, event, now, effects, after))
   violations.push(...keepAliveViolations(before, event, now, effects, after))
   if (event.type === 'status') violations.push(...statusViolations(before, event, effects, after))
   return violations

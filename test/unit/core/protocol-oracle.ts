@@ -49,6 +49,8 @@ export function isAllowedStatus(kid: Kid, status: Status): boolean {
     case 'adopted':
     case 'sessions':
     case 'failure':
+    case 'awaits':
+    case 'predrained':
       return isUp
     case 'queues':
       return isUp && status.listener < kid.emptyAnswers.length

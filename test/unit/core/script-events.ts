@@ -106,10 +106,18 @@ const eventByVerb: Readonly<Record<string, (phrase: Phrase, scenario: Scenario) 
     type: 'reload',
     settings: { ...state.settings, leaveTimeout: durationMs, hasExplicitLeaveTimeout: true },
   }),
+  reloadThatDrainsFirst: (_, { state }) => ({
+    type: 'reload',
+    settings: state.settings,
+    drainsFirst: true,
+  }),
   reloadQueued: () => ({ type: 'reloadQueued' }),
   abortCanary: () => ({ type: 'abortCanary', reason: 'asked' }),
   freezePool: (phrase) => ({ type: 'freeze', thawsOnStart: phrase.has('thawsOnStart') }),
   upgradeBegins: () => ({ type: 'upgrading', on: true }),
+  upgradeNeedsExit: () => ({ type: 'parkAfterPredrain' }),
+  upgradeFails: () => ({ type: 'upgrading', on: false }),
+  changeIsUrgent: () => ({ type: 'skipPredrain' }),
   handOverToNewParent: () => ({ type: 'handOver' }),
 
   // Other requests of an operator or a feature.

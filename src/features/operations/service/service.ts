@@ -263,6 +263,7 @@ export class Service {
       this.#pendingUpgrade = undefined
     }
     this.#upgrade.isNextForced = isForced
+    if (isForced) this.#server.reloads.hurryRunningChange()
     this.#pendingUpgrade = environment ?? this.#pendingUpgrade
     if (changeQueue.isPending('reload'))
       this.#server.log.info(

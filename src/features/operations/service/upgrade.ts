@@ -63,7 +63,7 @@ export interface HandoverFeatures {
  * parents share.
  */
 export class Upgrade {
-  /** Whether the next upgrade may drop ports. */
+  /** Whether the next upgrade may drop ports, and drains one copy without a wait. */
   isNextForced = false
   readonly #server: Server
   readonly #features: HandoverFeatures
@@ -75,6 +75,8 @@ export class Upgrade {
   #newParent: NewParent | undefined
   /** Whether our kids have drained, because the new parent's kids cannot run alongside them. */
   #hasDrainedKids = false
+  /** Whether the new parent is still waiting for their exit. */
+  #isAwaitingOurKids = false
 
   /** `env` is this parent's original environment. */
   constructor(
@@ -144,6 +146,7 @@ export class Upgrade {
     } finally {
       server.parent?.dispatch({ type: 'upgrading', on: false })
       this.#newParent = undefined
+      this.#isAwaitingOurKids = false
     }
   }
 
@@ -205,13 +208,14 @@ export class Upgrade {
     })
     this.#newParent = newParent
     const { readyTimeout } = server.parent?.state.settings ?? server.options
-    const drainKids = () => this.#drainKidsIfInPlace(isInPlace)
-    void messages.sendToNewParent(newParent.socket, drainKids)
-    await this.#waitUntilUp(
-      newParent,
-      readyTimeout + startMarginMs + (isInPlace ? leaveTimeout : 0),
-      ports,
-    )
+    void messages.sendToNewParent(newParent.socket, async () => {
+      if (!isInPlace || isStopping(server.state)) return
+      if (isForced) server.parent?.dispatch({ type: 'skipPredrain' })
+      await this.#drainKids()
+    })
+    // One copy has `leaveTimeout` for its wait, and again for its drain.
+    const exitTimeoutMs = isInPlace ? 2 * leaveTimeout : 0
+    await this.#waitUntilUp(newParent, readyTimeout + startMarginMs + exitTimeoutMs, ports)
     if (isStopping(server.state)) {
       await this.stopNewParent(true)
       throw new Error('this server was stopped in the meantime')
@@ -235,14 +239,21 @@ export class Upgrade {
     ports: readonly Port[],
   ): Promise<void> {
     const { changeQueue } = this.#server.reloads
-    const displaceableAt = Number.isFinite(timeoutMs) ? Infinity : performance.now() + slowStartMs
+    const displaceableAfterMs = Number.isFinite(timeoutMs) ? Infinity : slowStartMs
+    let startedAt = performance.now()
     let isDisplaced = false
-    const queuePoll = setInterval(() => {
-      isDisplaced ||= changeQueue.hasQueuedChange && performance.now() > displaceableAt
-      if (isDisplaced) void this.stopNewParent(true)
-    }, queuePollIntervalMs).unref()
     const warn = () => this.#warnAboutSlowStart(ports)
     const warningTimer = setTimeout(warn, slowStartMs * readTimeScale()).unref()
+    const queuePoll = setInterval(() => {
+      // The app's start begins only when our kids have exited.
+      if (this.#isAwaitingOurKids) {
+        startedAt = performance.now()
+        warningTimer.refresh()
+      }
+      const isDisplaceable = performance.now() - startedAt > displaceableAfterMs
+      isDisplaced ||= changeQueue.hasQueuedChange && isDisplaceable
+      if (isDisplaced) void this.stopNewParent(true)
+    }, queuePollIntervalMs).unref()
     try {
       await newParent.waitUntilUp(timeoutMs)
     } catch (error) {
@@ -277,18 +288,17 @@ export class Upgrade {
     return countServingWorkers(state, upKids)
   }
 
-  /**
-   * Called when the new parent is about to start its kids. If `isInPlace`, ours must exit first.
-   */
-  async #drainKidsIfInPlace(isInPlace: boolean): Promise<void> {
+  /** Called when the new parent is about to start kids that cannot run alongside ours. */
+  async #drainKids(): Promise<void> {
     const server = this.#server
-    if (!isInPlace || isStopping(server.state)) return
     this.#hasDrainedKids = true
     server.log.info(
       { event: 'upgrade.draining_old_kids' },
-      'upgrade: draining the old kids before the new ones start, so that they never overlap',
+      'upgrade: the old kids must exit before the new ones start, so that they never overlap',
     )
+    this.#isAwaitingOurKids = true
     await server.parkAndWait()
+    this.#isAwaitingOurKids = false
   }
 
   /**

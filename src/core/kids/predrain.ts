@@ -1,0 +1,137 @@
+/**
+ * The wait before the drain of an app that runs as one copy. Nobody serves new clients while that
+ * copy drains, so it first keeps serving until its earlier connections and work have ended.
+ */
+
+import { blocksClientsInDrain } from '../../protocol/drain-deadline.js'
+import type { KidNumber } from '../id-types.js'
+import type { State } from '../state.js'
+import { isDueOrScheduleTurn, type Step, scheduleTurn } from '../step.js'
+import { parkServer } from '../stopping.js'
+import { canServe, workersOf } from '../units/members.js'
+import { pingKid } from './blocked-kids.js'
+import { isWithheldFromOrders, type Kid } from './kid-record.js'
+import { isBlocked } from './kid-states.js'
+import { markForReplacement } from './recycling.js'
+import { drainKid } from './termination.js'
+
+/*
+ * Only the kid knows what it has in progress, so it is sent `predrain`, and answers `predrained`.
+ * It stays up meanwhile, and every rule for such a kid applies. So a stop, a park and
+ * `maxConnections` drain it as usual, and the wait ends with that.
+ *
+ * The kid cannot undo `predrain`. Every wait ends in a drain, even if its reason has gone.
+ */
+
+/** How often a long wait is reported. */
+const noticeIntervalMs = 5_000
+
+export interface Predrain {
+  /** The copy. For an app that forks, this is the primary. */
+  readonly kid: KidNumber
+  /** Why the copy is replaced. */
+  readonly reason: string
+  readonly endsAt: number
+  /** The processes of the copy that have not sent `predrained`, each with its last `awaits`. */
+  busyKids: readonly { readonly kid: KidNumber; readonly awaits?: string }[]
+  /** Whether the server parks when the wait ends, because a new parent starts the successor. */
+  parksServer: boolean
+  nextNoticeAt: number
+}
+
+/** Lets a marked kid wait instead of draining it, if it may. Returns whether it waits. */
+export function tryPredrain(step: Step, kid: Kid): boolean {
+  const { state } = step
+  if (!canPredrain(state, kid)) return false
+  state.predrain ??= beginPredrain(step, kid)
+  return true
+}
+
+/** Parks the server for an upgrade, after the wait if there is one. */
+export function parkAfterPredrain(step: Step): void {
+  const { state } = step
+  // A primary has a lower number than its workers.
+  const [kid] = state.kids.values()
+  if (state.phase !== 'running' || kid === undefined || !canPredrain(state, kid)) {
+    parkServer(step)
+    return
+  }
+  // If the upgrade fails, this pool starts the successor.
+  markForReplacement(kid, 'upgrade')
+  state.predrain ??= beginPredrain(step, kid)
+  state.predrain.parksServer = true
+}
+
+function beginPredrain(step: Step, copy: Kid): Predrain {
+  const { state, now, effects } = step
+  const timeoutMs = Math.round(state.settings.leaveTimeout)
+  const upKids = [copy, ...workersOf(state, copy)].filter(({ stage }) => stage === 'up')
+  for (const kid of upKids) {
+    effects.push({ type: 'predrain', kid: kid.number, timeoutMs })
+    // A blocked kid without clients would otherwise go unnoticed for 10 s.
+    pingKid(step, kid)
+  }
+  scheduleTurn(step, now + timeoutMs)
+  return {
+    kid: copy.number,
+    reason: copy.replaceReason,
+    endsAt: now + timeoutMs,
+    busyKids: upKids.map(({ number }) => ({ kid: number })),
+    parksServer: false,
+    nextNoticeAt: now,
+  }
+}
+
+/** Whether a kid is the only copy, and new clients gain from its wait. */
+function canPredrain(state: State, kid: Kid): boolean {
+  if (kid.stage !== 'up' || !blocksClientsInDrain(state.settings)) return false
+  const members = [kid, ...workersOf(state, kid)]
+  const isOnlyCopy = members.length === state.kids.size
+  return isOnlyCopy && members.every(({ mayPredrain }) => mayPredrain) && members.some(takesClients)
+}
+
+function takesClients(kid: Kid): boolean {
+  return kid.stage === 'up' && canServe(kid) && !isBlocked(kid) && !isWithheldFromOrders(kid)
+}
+
+/** Handles the status `awaits`. The wait may have ended while that was in transit. */
+export function onAwaits({ state: { predrain } }: Step, { number }: Kid, text: string): void {
+  if (predrain === undefined) return
+  predrain.busyKids = predrain.busyKids.map((busy) =>
+    busy.kid === number ? { kid: number, awaits: text } : busy,
+  )
+}
+
+/** Handles the status `predrained` at once, because a kid outside a unit accepts no more. */
+export function onPredrained(step: Step, { number }: Kid): void {
+  const { predrain } = step.state
+  if (predrain === undefined) return
+  predrain.busyKids = predrain.busyKids.filter(({ kid }) => kid !== number)
+  if (predrain.busyKids.length === 0) endPredrain(step, predrain)
+}
+
+/** Ends the wait if that is due, or reports it. Call this in every turn, before orders and spawns. */
+export function supervisePredrain(step: Step, predrain: Predrain): void {
+  const { state, now, effects } = step
+  const copy = state.kids.get(predrain.kid)
+  predrain.busyKids = predrain.busyKids.filter(({ kid }) => state.kids.get(kid)?.stage === 'up')
+  const isUseful = copy !== undefined && predrain.busyKids.length > 0 && canPredrain(state, copy)
+  if (!isUseful || isDueOrScheduleTurn(step, predrain.endsAt)) {
+    endPredrain(step, predrain)
+    return
+  }
+  if (predrain.busyKids.every(({ awaits }) => awaits === undefined)) return
+  if (now >= predrain.nextNoticeAt) {
+    effects.push({ type: 'predraining', kid: predrain.kid })
+    predrain.nextNoticeAt = now + noticeIntervalMs
+  }
+  scheduleTurn(step, predrain.nextNoticeAt)
+}
+
+function endPredrain(step: Step, { kid, reason, parksServer }: Predrain): void {
+  const { state } = step
+  const copy = state.kids.get(kid)
+  state.predrain = undefined
+  if (copy?.stage === 'up') drainKid(step, copy, reason)
+  if (parksServer) parkServer(step)
+}
