@@ -151,7 +151,7 @@ export function handleKey(view: ViewState, key: string, kids: readonly KidReport
     case 'c':
       return askConfirmation(`replace kid ${kid}`, {
         path: `/kids/${kid}/recycle`,
-        successMessage: `kid ${kid} will exit once its replacement is up`,
+        successMessage: `kid ${kid} will be replaced gracefully`,
       })
     case 'k':
       return askConfirmation(`kill kid ${kid} and drop its connections`, {

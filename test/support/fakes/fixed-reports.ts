@@ -51,6 +51,7 @@ export function serverReport(changes: Partial<ServerReport> = {}): ServerReport 
     generation: 1,
     generationSince: now - 30_000,
     reloading: false,
+    predrain: undefined,
     runningReload: undefined,
     reloads: [],
     reloadsDone: 0,

@@ -204,7 +204,8 @@ export class ServerHistory {
       if (on) this.overloads++
     })
     server.on('slowStart', ({ message }) => {
-      this.slowStart = message
+      // The report has the current text for that wait.
+      if (server.parent?.state.predrain === undefined) this.slowStart = message
     })
     for (const progress of ['spawn', 'idle', 'reload', 'reloadFailed'] as const)
       server.on(progress, () => {

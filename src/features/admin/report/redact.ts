@@ -41,6 +41,7 @@ export function redactReport(report: ServerReport): object {
   return {
     ...rest,
     slowStart: undefined,
+    predrain: report.predrain && { ...report.predrain, awaits: undefined },
     leak,
     requests,
     release: report.release && withoutDirectories(report.release),

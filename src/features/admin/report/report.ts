@@ -15,6 +15,7 @@ import {
 } from '../../../options/registry.js'
 import { oneCopyHint } from '../../../options/single-copy.js'
 import type { ConnectionReport } from '../../../parent/server/connection-reports.js'
+import { readPredrainStatus } from '../../../parent/server/predrain-status.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { type KidStatus, labelOrActivity } from '../../../parent/server/status.js'
 import { countByAddress } from '../../../system/sockets/client-name.js'
@@ -131,6 +132,8 @@ export function buildServerReport(collector: StatusCollector) {
     reloading: isReloading(state),
     /** The kind of the reload that has no result yet, even if it has replaced all kids. */
     runningReload: server.state === 'reloading' ? server.reloadKind : undefined,
+    /** Set while one copy keeps serving before its drain. */
+    predrain: readPredrainStatus(server.parent),
     /** The new and the old release of the canary; null if none is running. */
     canary: buildCanaryReport(inputs.requestStatistics, canary, kids),
     /** The current limit on the number of kids. */

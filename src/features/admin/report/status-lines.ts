@@ -11,6 +11,7 @@ import {
 } from '../../../common/format.js'
 import { maxCheckDurationMs } from '../../../core/rollout/verdict.js'
 import { describeFreeze } from '../../../parent/loop/freeze-text.js'
+import { describePredrain } from '../../../parent/server/predrain-text.js'
 import type { ChannelTraffic } from '../../../protocol/messaging.js'
 import type { CanaryReport } from './canary.js'
 import { countKidsByState, countWaitingClients, sumOverProcesses } from './figures.js'
@@ -37,6 +38,7 @@ export function describeStatus(report: ShownReport, isBrief = false): StatusLine
     ...blockedKidLines(kids, now),
     ...scheduleLines(report.schedule, now).map((line): StatusLine => [...line, 'info']),
     ...reloadLines(report),
+    ...predrainLines(report),
     ...releaseLines(report),
     ...trafficLines(report),
     ['kids', `${describePoolSize(report)}: ${inStates.join(', ') || 'none'}`],
@@ -78,13 +80,17 @@ function reloadLines(report: ShownReport): StatusLine[] {
   return [['reload', step ? `${progress}: ${step}` : progress, slowStart ? 'warn' : 'info']]
 }
 
-function describeReloadStep({ canary, generation, kids }: ShownReport): string {
+function predrainLines({ predrain }: ShownReport): StatusLine[] {
+  return predrain ? [['old kid', describePredrain(predrain), 'info']] : []
+}
+
+function describeReloadStep({ canary, generation, kids, predrain }: ShownReport): string {
   const newGeneration = canary?.new.generation ?? generation
   const subject = `generation ${newGeneration}`
   if (canary?.since !== undefined) return `${subject} is being checked on real traffic`
   const newKids = kids.filter((kid) => kid.generation === newGeneration)
   const oldKids = kids.filter((kid) => kid.generation !== newGeneration)
-  if (newKids.length === 0 && oldKids.length > 0 && !oldKids.some(isKidUp))
+  if (newKids.length === 0 && oldKids.length > 0 && (predrain || !oldKids.some(isKidUp)))
     return `${subject} is waiting for ${pluralize(oldKids.length, 'older kid')} to exit`
   const remainingCount = oldKids.filter(isKidUp).length
   return newKids.some(isKidUp) && remainingCount > 0

@@ -90,6 +90,7 @@ export class FakeServer {
       generationSince: now - 47 * minute,
       reloadsDone: 2,
       reloading: false,
+      predrain: undefined,
       runningReload: undefined,
       canary: null,
       reloads: isInTrouble
