@@ -10,6 +10,7 @@ import type { ServerView } from '../../parent/server/server-view.js'
 import { outcomeOf } from '../../parent/server/states.js'
 import type { AdminInputs } from './inputs.js'
 import { captureStack, openInspector, sampleLeaks } from './inspector-routes.js'
+import { findRequestingKid, respondOnceStarted, strictReloadRefusal } from './own-commands.js'
 import type { DrainCuts } from './report/drain-cuts.js'
 import {
   type AdminRequest,
@@ -41,23 +42,33 @@ export function createControlRoutes(
   // Prefer the service, which rereads the options and notifies the service manager.
   const reloadTarget = () => server.service ?? server
   const reloadWarnings = () => listWarnings(inputs.reloadWarnings(), server.service?.warnings())
+  const respondToReload = (
+    { query, client }: AdminRequest,
+    reload: (mode: ReloadMode) => Promise<unknown>,
+  ): Promise<AdminResponse> => {
+    const mode = parseReloadMode(query)
+    const kid = findRequestingKid(server, client)
+    if (kid !== undefined && mode.strict) throw strictReloadRefusal(kid)
+    const change = async (): Promise<AdminResponse> => {
+      await respondConflictOnFailure(() => reload(mode))
+      return { body: { ok: true, ...server.lastReload, warnings: reloadWarnings() } }
+    }
+    return kid === undefined ? change() : respondOnceStarted(server, kid, change)
+  }
   const handlers: Readonly<Record<string, ControlHandler>> = {
     // Takes `?force=yes`, `?strict=yes` or `?canary=10m`. Responds when the reload has ended.
-    '/reload': async ({ query }) => {
-      const mode = parseReloadMode(query)
-      await respondConflictOnFailure(
-        () => server.service?.reload(mode) ?? server.reload(undefined, mode),
-      )
-      return { body: { ok: true, ...server.lastReload, warnings: reloadWarnings() } }
-    },
+    '/reload': (request) =>
+      respondToReload(
+        request,
+        (mode) => server.service?.reload(mode) ?? server.reload(undefined, mode),
+      ),
     // Like `/reload`, with the variables of `--update-env` as a JSON object in the body.
-    '/environment': async ({ query, body }) => {
+    '/environment': (request) => {
       const { service } = server
       if (service === undefined)
         throw new HttpError(409, 'only a service can update its environment')
-      const [variables, mode] = [parseVariables(body), parseReloadMode(query)]
-      await respondConflictOnFailure(() => service.reloadWithEnvironment(variables, mode))
-      return { body: { ok: true, ...server.lastReload, warnings: reloadWarnings() } }
+      const variables = parseVariables(request.body)
+      return respondToReload(request, (mode) => service.reloadWithEnvironment(variables, mode))
     },
     // Starts a run of a scheduled job.
     '/run': () => respondConflictOnFailure(async () => inputs.runScheduledJobNow()),
@@ -78,7 +89,7 @@ export function createControlRoutes(
       return { body: cuts.length === 0 ? { ok: true } : { ok: true, cuts } }
     },
     // Takes `?force=yes`, and `?node=PATH` to switch Node.js, with a body as for `/environment`.
-    '/upgrade': async ({ query, body }) => {
+    '/upgrade': ({ query, body, client }) => {
       const { service } = server
       if (service === undefined) throw new HttpError(409, 'only a service can be upgraded')
       const node = query.get('node')
@@ -86,8 +97,12 @@ export function createControlRoutes(
         throw new HttpError(400, 'node must be an absolute path')
       const update = node === null ? undefined : { node, variables: parseVariables(body || '{}') }
       const { force = false } = parseReloadMode(query)
-      await respondConflictOnFailure(() => service.upgradeWith(update, force))
-      return { body: { ok: true, warnings: listWarnings(service.warnings()) } }
+      const change = async (): Promise<AdminResponse> => {
+        await respondConflictOnFailure(() => service.upgradeWith(update, force))
+        return { body: { ok: true, warnings: listWarnings(service.warnings()) } }
+      }
+      const kid = findRequestingKid(server, client)
+      return kid === undefined ? change() : respondOnceStarted(server, kid, change)
     },
     '/park': () => {
       requireState(server, 'park')
