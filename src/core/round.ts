@@ -25,7 +25,7 @@ import { evaluateCanary } from './rollout/canary.js'
 import { switchToNewGeneration } from './rollout/switchover.js'
 import { getListener, needsBacklogLength } from './state.js'
 import { poolSnapshot, type Step, scheduleTurn } from './step.js'
-import { continueGracefulStop } from './stopping.js'
+import { continueGracefulStop, parkServer } from './stopping.js'
 import { superviseUnits } from './units/units.js'
 
 /*
@@ -59,6 +59,7 @@ export function runRound(step: Step, backlogLengths: readonly number[]): void {
   if (step.now >= state.nextTurnAt) enforceDeadlines(step)
   if (state.hasUnits) superviseUnits(step)
   if (state.predrain !== undefined) supervisePredrain(step, state.predrain)
+  if (state.isParkPending && state.predrain === undefined) parkServer(step)
   if (state.settings.appsCallListen && state.phase === 'running') shutDownUnservedListeners(step)
   if (state.phase === 'running') {
     switchToNewGeneration(step)

@@ -12,7 +12,6 @@ import { compensateForSuspend, extendDeadlinesForCpuWait } from './kids/deadline
 import { hasBeenUp } from './kids/ending.js'
 import type { Kid } from './kids/kid-record.js'
 import { getKidState, isExiting } from './kids/kid-states.js'
-import { parkAfterPredrain } from './kids/predrain.js'
 import { markForReplacement } from './kids/recycling.js'
 import { onKidSuspended } from './kids/suspended-kids.js'
 import { endOldestDrain, killKid, markDraining, removeDeadKid } from './kids/termination.js'
@@ -44,7 +43,13 @@ import { runRound } from './round.js'
 import { canRequestReport, getKid, getListener, type State } from './state.js'
 import { onCleanExit, onStatus } from './statuses.js'
 import { newStep, type Step } from './step.js'
-import { beginStop, drainAfterHandover, finishStopIfDone, parkServer } from './stopping.js'
+import {
+  beginStop,
+  drainAfterHandover,
+  finishStopIfDone,
+  parkAfterPredrain,
+  parkServer,
+} from './stopping.js'
 import { isClusterWorker } from './units/members.js'
 import { onAppReady, onFork, onWorkerExit } from './units/units.js'
 
@@ -173,7 +178,7 @@ const eventHandlers: {
   },
   upgrading({ state }, { on }) {
     state.isUpgrading = on
-    if (!on && state.predrain !== undefined) state.predrain.parksServer = false
+    state.isParkPending &&= on
   },
   handOver: drainAfterHandover,
   shed: onConnectionsShed,

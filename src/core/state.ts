@@ -3,8 +3,7 @@
 import { InternalError } from '../common/errors.js'
 import { newCounters } from './counters.js'
 import type { KidNumber, ListenerNumber } from './id-types.js'
-import type { Kid } from './kids/kid-record.js'
-import type { Predrain } from './kids/predrain.js'
+import type { Kid, Predrain } from './kids/kid-record.js'
 import { newMisbehaviorBudget, newRestartBudget } from './kids/restart-budget.js'
 import { newListenerState } from './listeners/listener-record.js'
 import { newCrashLoop } from './pool/crash-loop.js'
@@ -144,6 +143,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
     hasJobsToSupervise: false,
     /** Set while one copy keeps serving before its drain. Owned by predrain.ts. */
     predrain: undefined as Predrain | undefined,
+    /** Whether an upgrade parks the server when that wait has ended. Owned by stopping.ts. */
+    isParkPending: false,
     /** Whether a kid may be in rotation after a failure. Owned by failing-kids.ts. */
     mayHaveRotation: false,
     /** The generations of kids. Owned by rollout.ts. */

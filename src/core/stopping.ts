@@ -1,5 +1,7 @@
 /** Stopping, parking and handover. A graceful stop serves the backlog, then drains every kid. */
 
+import { tryPredrain } from './kids/predrain.js'
+import { markForReplacement } from './kids/recycling.js'
 import { drainAllKids, markDraining, quitKid, quitTimeoutMs } from './kids/termination.js'
 import { unwatchListener } from './listeners/backoff.js'
 import { endOverload } from './listeners/overload.js'
@@ -31,7 +33,7 @@ export function beginStop(step: Step, graceful: boolean, backlogLengths: readonl
   if (state.phase !== 'running' && state.phase !== 'parked') return
   state.rollout = undefined
   // The new parent of an upgrade may start a kid as soon as ours has exited.
-  if (state.phase === 'running' && !state.predrain?.parksServer) allowReplacementsInStop(step)
+  if (state.phase === 'running' && !state.isParkPending) allowReplacementsInStop(step)
   state.phase = 'draining'
   state.shutdown.since = now
   unwatchAllListeners(step)
@@ -93,6 +95,7 @@ export function continueGracefulStop(
  */
 export function parkServer(step: Step): void {
   const { state, effects } = step
+  state.isParkPending = false
   if (state.phase !== 'running') return
   state.phase = 'parked'
   cancelReload(state)
@@ -100,6 +103,21 @@ export function parkServer(step: Step): void {
   unwatchAllListeners(step)
   endOverload(step)
   effects.push({ type: 'parked' })
+}
+
+/**
+ * Parks the server for an upgrade, but first lets one copy wait. However that wait ends, the next
+ * turn parks before it could spawn a kid beside that of the new parent.
+ */
+export function parkAfterPredrain(step: Step): void {
+  const { state } = step
+  if (state.phase !== 'running') return
+  // A primary has a lower number than its workers.
+  const [kid] = state.kids.values()
+  // If the upgrade fails during the wait, this pool starts the successor.
+  if (kid !== undefined) markForReplacement(kid, 'upgrade')
+  if (kid !== undefined && tryPredrain(step, kid)) state.isParkPending = true
+  else parkServer(step)
 }
 
 /** Drains all kids after a new parent has taken over. The backlog is left to that parent. */

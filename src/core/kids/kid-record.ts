@@ -74,6 +74,18 @@ export interface LastJob {
   isRetireDue: boolean
 }
 
+/** The wait of one copy before its drain: see predrain.ts. */
+export interface Predrain {
+  /** The copy. For an app that forks, this is the primary. */
+  readonly kid: KidNumber
+  /** Why the copy is replaced. */
+  readonly reason: string
+  readonly endsAt: number
+  /** The processes of the copy that have not sent `predrained`, each with its last `awaits`. */
+  busyKids: readonly { readonly kid: KidNumber; readonly awaits?: string }[]
+  nextNoticeAt: number
+}
+
 /** A server that does not speak the protocol counts as up once it has been running this long. */
 const assumeUpAfterMs = 1_000
 

@@ -4,15 +4,12 @@
  */
 
 import { blocksClientsInDrain } from '../../protocol/drain-deadline.js'
-import type { KidNumber } from '../id-types.js'
 import type { State } from '../state.js'
 import { isDueOrScheduleTurn, type Step, scheduleTurn } from '../step.js'
-import { parkServer } from '../stopping.js'
 import { canServe, workersOf } from '../units/members.js'
 import { pingKid } from './blocked-kids.js'
-import { isWithheldFromOrders, type Kid } from './kid-record.js'
+import { isWithheldFromOrders, type Kid, type Predrain } from './kid-record.js'
 import { isBlocked } from './kid-states.js'
-import { markForReplacement } from './recycling.js'
 import { drainKid } from './termination.js'
 
 /*
@@ -26,40 +23,12 @@ import { drainKid } from './termination.js'
 /** How often a long wait is reported. */
 const noticeIntervalMs = 5_000
 
-export interface Predrain {
-  /** The copy. For an app that forks, this is the primary. */
-  readonly kid: KidNumber
-  /** Why the copy is replaced. */
-  readonly reason: string
-  readonly endsAt: number
-  /** The processes of the copy that have not sent `predrained`, each with its last `awaits`. */
-  busyKids: readonly { readonly kid: KidNumber; readonly awaits?: string }[]
-  /** Whether the server parks when the wait ends, because a new parent starts the successor. */
-  parksServer: boolean
-  nextNoticeAt: number
-}
-
 /** Lets a marked kid wait instead of draining it, if it may. Returns whether it waits. */
 export function tryPredrain(step: Step, kid: Kid): boolean {
   const { state } = step
   if (!canPredrain(state, kid)) return false
   state.predrain ??= beginPredrain(step, kid)
   return true
-}
-
-/** Parks the server for an upgrade, after the wait if there is one. */
-export function parkAfterPredrain(step: Step): void {
-  const { state } = step
-  // A primary has a lower number than its workers.
-  const [kid] = state.kids.values()
-  if (state.phase !== 'running' || kid === undefined || !canPredrain(state, kid)) {
-    parkServer(step)
-    return
-  }
-  // If the upgrade fails, this pool starts the successor.
-  markForReplacement(kid, 'upgrade')
-  state.predrain ??= beginPredrain(step, kid)
-  state.predrain.parksServer = true
 }
 
 function beginPredrain(step: Step, copy: Kid): Predrain {
@@ -77,7 +46,6 @@ function beginPredrain(step: Step, copy: Kid): Predrain {
     reason: copy.replaceReason,
     endsAt: now + timeoutMs,
     busyKids: upKids.map(({ number }) => ({ kid: number })),
-    parksServer: false,
     nextNoticeAt: now,
   }
 }
@@ -128,10 +96,9 @@ export function supervisePredrain(step: Step, predrain: Predrain): void {
   scheduleTurn(step, predrain.nextNoticeAt)
 }
 
-function endPredrain(step: Step, { kid, reason, parksServer }: Predrain): void {
+function endPredrain(step: Step, { kid, reason }: Predrain): void {
   const { state } = step
   const copy = state.kids.get(kid)
   state.predrain = undefined
   if (copy?.stage === 'up') drainKid(step, copy, reason)
-  if (parksServer) parkServer(step)
 }

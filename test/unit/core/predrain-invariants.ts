@@ -26,16 +26,19 @@ export function predrainViolations(
     expect(maxKids === 1 && reloadStep === 0 && copies.length === 1, 'only one copy waits')
   }
   if (before.predrain !== undefined) {
-    const { kid, endsAt, parksServer } = before.predrain
+    const { kid, endsAt } = before.predrain
     const copy = after.kids.get(kid)
     const isOver = after.predrain?.kid !== kid
     expect(!isOver || copy?.stage !== 'up', 'a wait ends in a drain')
     expect(isOver || after.predrain?.endsAt === endsAt, 'a wait is never extended')
-    expect(!parksServer || event.type === 'fork' || !has('spawn'), 'an upgrade spawns no kid')
-    expect(!parksServer || !isOver || after.phase !== 'running', 'an upgrade parks after its wait')
     const isLast =
       event.type === 'status' && event.status.type === 'predrained' && event.kid === kid
     expect(!isLast || copy?.unit !== undefined || copy?.stage !== 'up', 'predrained drains at once')
+  }
+  if (event.type === 'turn' && before.isParkPending) {
+    const isWaiting = after.predrain !== undefined
+    expect(!has('spawn'), 'only the new parent replaces the copy of an upgrade')
+    expect(isWaiting || after.phase !== 'running', 'an upgrade parks after its wait')
   }
   if (event.type === 'turn' && after.predrain !== undefined) {
     const { kid, endsAt } = after.predrain

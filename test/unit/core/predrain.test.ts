@@ -135,12 +135,12 @@ testScripts({
   'predrain: an upgrade parks the server when the wait ends': [
     oneCopy,
     `${upgradeWaits}; kid1 acceptsNewClient; turn: watch listener0;
-    kid1 sends predrained: ${drains('upgrade')}, ${parks}`,
+    kid1 sends predrained: ${drains('upgrade')}; turn: ${parks}`,
   ],
   'predrain: an upgrade joins the wait of a recycled kid': [
     oneCopy,
     `${isUp}; kid1 recycleRequested + turn: ${isAsked('kid1')}; upgradeBegins + upgradeNeedsExit;
-    kid1 sends predrained: ${drains('asked')}, ${parks}`,
+    kid1 sends predrained: ${drains('asked')}; turn: ${parks}`,
   ],
   'predrain: a forced upgrade parks at once': [
     oneCopy,
