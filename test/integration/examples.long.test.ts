@@ -399,6 +399,8 @@ t.test('examples/systemd: the service unit has valid flags and consistent values
   t.ok(
     Number(unitSettingValues('preforkd.service', 'TimeoutStopSec')[0]) * 1000 > options.stopTimeout,
   )
+  const [reloadSeconds] = unitSettingValues('preforkd.service', 'TimeoutStartSec')
+  t.ok(Number(reloadSeconds) * 1000 > 2 * options.leaveTimeout + options.readyTimeout)
   t.strictSame(unitSettingValues('preforkd.socket', 'Backlog'), [formatDefaultValue('backlog')])
   t.strictSame(unitSettingValues('preforkd.socket', 'FileDescriptorName'), ['web'])
   t.strictSame(unitSettingValues('preforkd.service', 'KillMode'), ['mixed'])

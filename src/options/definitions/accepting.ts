@@ -174,7 +174,7 @@ export const acceptOptionDefinitions = {
     default: '30s',
     defaultDescription: 'same as stopTimeout if that is set, else 30s',
     description:
-      'How long a kid that is being replaced, as in a reload, may take to finish its connections. A kid that still has queued requests from an overload gets up to ten times as long. If there is no memory for another kid, a kid that has already had as long as stopTimeout is stopped early.',
+      'How long a kid that is being replaced, as in a reload, may take to finish its connections. An app that runs as one copy first keeps serving for up to this long, until its earlier work has ended. A kid that still has queued requests from an overload gets up to ten times as long. If there is no memory for another kid, a kid that has already had as long as stopTimeout is stopped early.',
     consumers: ['core', 'kid'],
   },
   stopDelay: {
