@@ -43,6 +43,8 @@ test('describeStatus: each state has its notice, which a brief status prints too
     [{ runningReload: 'normal' }, 'info reload: in progress'],
     [{ runningReload: 'normal', slowStart: 'port 80' }, 'warn reload: in progress: port 80'],
     [{ slowStart: 'an upgrade' }],
+    [{ predrain: { kid: 1, leftMs: 7_200, awaits: 'a timer' } }, 'info old kid: kid 1 waits for a timer; the app keeps serving, and drains in at most 8 s (leaveTimeout)'],
+    [{ ...reloadWith('1 idle'), predrain: { kid: 1, leftMs: 30_000 } }, 'info reload: in progress: generation 2 is waiting for 1 older kid to exit', 'info old kid: kid 1 waits for its earlier connections and work; the app keeps serving, and drains in at most 30 s (leaveTimeout)'],
     [failed('reload failed: why; generation 1 keeps serving; advice'), `warn generation: 1 for 30s; the last reload failed at ${time}: why; advice`],
     [failed('why; no kid is serving: the parent keeps retrying'), `warn generation: 1 for 30s; the last reload failed at ${time}: why`],
     [{ reloads: [{ at: now, ok: false, reason: 'why', isCanceled: true }] }],
@@ -93,4 +95,10 @@ test('control answers: a time that is no date is rejected before status formats 
   t.ok(isValid({}), 'a server need not report these times')
   for (const changes of [{ lastLostAt: 1e99 }, { lastShedAt: 1e99 }, { lastKill: { at: 'x' } }])
     t.notOk(isValid(changes), JSON.stringify(changes))
+})
+
+test('redactReport: an untrusted client sees that one copy waits, but not for what', async (t) => {
+  const predrain = { kid: 1, leftMs: 5_000, awaits: 'a request (in progress: GET /secret)' }
+  const json = JSON.stringify(redactReport({ ...serverReport(), predrain }))
+  t.strictSame(JSON.parse(json).predrain, { kid: 1, leftMs: 5_000 })
 })
