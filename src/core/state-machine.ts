@@ -43,7 +43,13 @@ import { runRound } from './round.js'
 import { canRequestReport, getKid, getListener, type State } from './state.js'
 import { onCleanExit, onStatus } from './statuses.js'
 import { newStep, type Step } from './step.js'
-import { beginStop, drainAfterHandover, finishStopIfDone, parkServer } from './stopping.js'
+import {
+  beginStop,
+  drainAfterHandover,
+  finishStopIfDone,
+  parkAfterPredrain,
+  parkServer,
+} from './stopping.js'
 import { isClusterWorker } from './units/members.js'
 import { onAppReady, onFork, onWorkerExit } from './units/units.js'
 
@@ -130,7 +136,10 @@ const eventHandlers: {
     else if (reason === 'asked' || urgency === 'now' || !state.isNewestFirst)
       markForReplacement(kid, reason)
     else return
-    if (reason !== 'asked') updateCanaryOnGuardRecycle(state, kid, reason)
+    if (reason === 'asked') return
+    // Each further request would take more memory.
+    kid.mayPredrain = false
+    updateCanaryOnGuardRecycle(state, kid, reason)
   },
   overMemoryLimit: (step, { kid, detail }) =>
     killKid(step, getKid(step.state, kid), 'memory limit', detail),
@@ -163,8 +172,13 @@ const eventHandlers: {
   freeze: freezePool,
   resize: (step, { by }) => resizePoolByOne(step, by),
   park: parkServer,
+  parkAfterPredrain,
+  skipPredrain({ state }) {
+    for (const kid of state.kids.values()) kid.mayPredrain = false
+  },
   upgrading({ state }, { on }) {
     state.isUpgrading = on
+    state.isParkPending &&= on
   },
   handOver: drainAfterHandover,
   shed: onConnectionsShed,
