@@ -48,10 +48,7 @@ export function pollPredrain(drain: Drain, predrain: Predrain): boolean {
   // Otherwise a later request on an old connection would count as overdue.
   for (const each of predrain.connections.keys())
     if (!isAwaited(drain, predrain, each)) predrain.connections.delete(each)
-  if (predrain.work.length > 0) {
-    const pending = new Set(listWork(drain, predrain).map(identityOf))
-    predrain.work = predrain.work.filter((each) => pending.has(identityOf(each)))
-  }
+  forgetEndedWork(drain, predrain)
   predrain.seemsHung = seemsHung(facts.connections)
   const obstacle = findObstacle(drain, predrain)
   if (obstacle === undefined || facts.isFull) return true
@@ -83,11 +80,14 @@ export function hasHadGrace(drain: Drain, predrain: Predrain): boolean {
 
 function findObstacle(drain: Drain, predrain: Predrain): string | undefined {
   const { facts } = drain
+  const hadConnections = predrain.connections.size > 0
   for (const each of predrain.connections.keys()) {
     if (!isAwaited(drain, predrain, each)) predrain.connections.delete(each)
     else if (each.isAwaitingRequest) return 'an idle connection'
     else return each.isRaw ? 'a TCP client' : AWAITS_REQUEST
   }
+  // The work of the last request has ended with it, after the last poll.
+  if (hadConnections) forgetEndedWork(drain, predrain)
   // Work that no running request explains may be the next step of an earlier job.
   const isRunning = (each: ConnectionFacts) => !each.isAwaitingRequest && holdsDrain(drain, each)
   if (predrain.work.length === 0 && !facts.connections.some(isRunning))
@@ -104,6 +104,12 @@ function isAwaited(drain: Drain, { startedAt }: Predrain, connection: Connection
 
 function graceMsOf({ settings }: DrainState): number {
   return settings.given.includes('drainGrace') ? drainGraceMs(settings) : URGENT_DRAIN_GRACE_MS
+}
+
+function forgetEndedWork(drain: Drain, predrain: Predrain): void {
+  if (predrain.work.length === 0) return
+  const pending = new Set(listWork(drain, predrain).map(identityOf))
+  predrain.work = predrain.work.filter((each) => pending.has(identityOf(each)))
 }
 
 function listWork({ facts }: Drain, { scope }: Predrain): PendingItem[] {
