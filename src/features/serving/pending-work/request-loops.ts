@@ -15,34 +15,52 @@ export interface OutboundRequest {
   readonly res?: { readonly complete: boolean } | null
 }
 
-export class RequestLoops {
-  /** The latest request of each loop. */
-  readonly #latestByOrigin = new Map<string, { request: OutboundRequest; endedAt?: number }>()
+interface LatestRequest {
+  readonly request: OutboundRequest
+  endedAt?: number
+}
 
-  /** Call it for the requests that are pending in the startup. */
-  add(request: OutboundRequest): void {
-    this.#latestByOrigin.set(originOf(request), { request })
+export class RequestLoops {
+  readonly #latestByOrigin = new Map<string, LatestRequest>()
+  #isInStartup = true
+
+  /** Only a request that is still pending begins a loop. */
+  endStartup(): void {
+    this.#isInStartup = false
+    for (const [origin, latest] of this.#latestByOrigin)
+      if (findEndTime(latest) !== undefined) this.#latestByOrigin.delete(origin)
   }
 
   has(request: OutboundRequest): boolean {
-    return this.#latestByOrigin.get(originOf(request))?.request === request
+    return this.#findLatest(request)?.request === request
   }
 
   onStart(request: OutboundRequest): void {
-    if (this.#latestByOrigin.size === 0) return
-    const latest = this.#latestByOrigin.get(originOf(request))
-    // node:http may emit `close` only after the app has started the next request.
-    const endedAt =
-      latest?.endedAt ?? (latest?.request.res?.complete ? performance.now() : undefined)
+    if (this.#isInStartup) {
+      this.#latestByOrigin.set(originOf(request), { request })
+      return
+    }
+    const latest = this.#findLatest(request)
+    const endedAt = latest && findEndTime(latest)
     if (endedAt === undefined) return
-    if (performance.now() - endedAt <= maxGapMs) this.add(request)
-    else this.#latestByOrigin.delete(originOf(request))
+    if (performance.now() - endedAt > maxGapMs) this.#latestByOrigin.delete(originOf(request))
+    else this.#latestByOrigin.set(originOf(request), { request })
   }
 
   onEnd(request: OutboundRequest): void {
-    if (this.#latestByOrigin.size > 0 && this.has(request))
-      this.#latestByOrigin.set(originOf(request), { request, endedAt: performance.now() })
+    const latest = this.#findLatest(request)
+    if (latest?.request === request) latest.endedAt = performance.now()
   }
+
+  /** Most apps have no loop, and pay only for the first check. */
+  #findLatest(request: OutboundRequest): LatestRequest | undefined {
+    return this.#latestByOrigin.size === 0 ? undefined : this.#latestByOrigin.get(originOf(request))
+  }
+}
+
+/** node:http may emit `close` only after the app has started the next request. */
+function findEndTime({ request, endedAt }: LatestRequest): number | undefined {
+  return endedAt ?? (request.res?.complete ? performance.now() : undefined)
 }
 
 function originOf({ origin, host }: OutboundRequest): string {

@@ -32,17 +32,26 @@ export class OutboundRequests {
     subscribe('http.client.request.start', (message) => {
       const { request } = message as { request: ClientRequest }
       if (request.socket === null) return
-      this.#onStart(request, request.socket)
+      this.#socketByRequest.set(request, request.socket)
+      this.#loops.onStart(request)
       request.once('close', () => this.#onEnd(request))
     })
+    // The first request of a loop may still be connecting when the kid comes up.
+    subscribe('undici:request:create', (message) =>
+      this.#loops.onStart((message as UndiciMessage).request),
+    )
     subscribe('undici:client:sendHeaders', (message) => {
       const { request, socket } = message as UndiciMessage
       // undici publishes no message for the response to a WebSocket upgrade.
-      if (!request.upgrade) this.#onStart(request, socket)
+      if (!request.upgrade) this.#socketByRequest.set(request, socket)
     })
     const onEnd = (message: unknown) => this.#onEnd((message as UndiciMessage).request)
     subscribe('undici:request:trailers', onEnd)
     subscribe('undici:request:error', onEnd)
+  }
+
+  onKidUp(): void {
+    this.#loops.endStartup()
   }
 
   /** `sockets` are all outbound sockets, any of which may carry HTTP/2. */
@@ -50,7 +59,6 @@ export class OutboundRequests {
     this.#backgroundRequests = new WeakSet(
       this.#pendingRequests(sockets).map(([request]) => request),
     )
-    for (const [request] of this.#pendingRequests([])) this.#loops.add(request)
   }
 
   /** The sockets whose request continues a loop from the startup. */
@@ -65,11 +73,6 @@ export class OutboundRequests {
     return this.#pendingRequests(sockets)
       .filter(([request]) => includesBackground || !this.#backgroundRequests.has(request))
       .map(([, socket]) => socket)
-  }
-
-  #onStart(request: OutboundRequest, socket: Socket): void {
-    this.#socketByRequest.set(request, socket)
-    this.#loops.onStart(request)
   }
 
   #onEnd(request: OutboundRequest): void {

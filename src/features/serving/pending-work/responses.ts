@@ -55,6 +55,7 @@ export class AwaitedResponses {
     for (const each of findConnectionsAwaitingResponse())
       this.#startupOperations.add(toConnection(each), () => readTcpTraffic(each.fd))
     this.#sockets.markAsBackgroundWork()
+    this.#requests.onKidUp()
   }
 
   markRequestsAsBackgroundWork(): void {
