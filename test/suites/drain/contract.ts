@@ -6,6 +6,7 @@
  *   looks like a job, so its kid declines to retire. The rest of that cell is about a later stop.
  * - The longest wait for the kid's exit, in seconds, with the default timeouts of 30 s. Slow things
  *   take 9 s. `timeout`: the kid uses most of its timeout, however long that is.
+ *   In the single reload of an app, the kid still serves new clients for most of that time.
  * - `warns`, if the log has a warning.
  *
  * In every cell the app's shutdown code runs to its end, and the parent kills no kid. The apps are
@@ -26,18 +27,18 @@ download           | handler     | done   | done 9             | done 9         
 event stream       | listener    | open   | ends timeout       | ends timeout       | ends 1             | ends 1
 event stream       | no listener | open   | ends timeout warns | ends timeout warns | ends 1             | ends 1
 event stream       | handler     | open   | ends timeout warns | ends timeout warns | ends 1             | ends 1
-token stream       | listener    | done   | done 9             | done 9             | cut 5              | done 9
+token stream       | listener    | done   | done 9             | done 9             | done 9             | done 9
 token stream       | no listener | done   | done 9             | done 9             | done 9             | done 9
 token stream       | handler     | done   | done 9             | done 9             | done 9             | done 9
 WebSocket          | listener    | open   | ends 1             | ends 1             | ends 1             | ends 1
 WebSocket          | no listener | open   | ends 1             | ends 1             | ends 1             | ends 1
 WebSocket          | handler     | open   | ends 1             | ends 1             | ends 1             | ends 1
-large message      | listener    | done   | done 3             | done 3             | cut 1 warns        | done 3
-large message      | no listener | done   | done 3             | done 3             | cut 1 warns        | done 3
+large message      | listener    | done   | done 3             | done 3             | done 4             | done 3
+large message      | no listener | done   | done 3             | done 3             | done 3             | done 3
 idle connection    | listener    | open   | ends 6             | ends 6             | ends 6             | ends 6
 idle connection    | no listener | open   | ends timeout warns | ends timeout warns | ends 5             | ends 5
 idle connection    | handler     | open   | ends timeout warns | ends timeout warns | ends timeout warns | ends timeout warns
-one-way connection | listener    | done   | done timeout       | done timeout       | done 14            | done 14
+one-way connection | listener    | done   | done timeout       | done timeout       | done 15            | done 14
 one-way connection | no listener | done   | done timeout warns | done timeout warns | done 14            | done 14
 one-way connection | handler     | done   | done timeout warns | done timeout warns | done timeout warns | done timeout warns
 chatty connection  | listener    | open   | ends timeout warns | ends timeout warns | ends timeout warns | ends timeout warns
@@ -52,14 +53,14 @@ delayed mail       | listener    | done   | done 2             | done 2         
 delayed mail       | no listener | done   | done 2             | done 2             | done 2             | done 2
 delayed mail       | handler     | done   | done 2             | done 2             | done 2             | done 2
 delayed mail       | no teardown | done   | done 2             | done 2             | done 2             | done 2
-chain of retries   | listener    | done   | done 9             | done 9             | cut 3 warns        | cut 3 warns
-chain of retries   | no listener | done   | done 9             | done 9             | cut 3 warns        | cut 3 warns
+chain of retries   | listener    | done   | done 9             | done 9             | cut 6 warns        | cut 3 warns
+chain of retries   | no listener | done   | done 9             | done 9             | cut 6 warns        | cut 3 warns
 chain of retries   | handler     | done   | done 9             | done 9             | cut 3 warns        | cut 3 warns
 chain of retries   | no teardown | done   | done 9             | done 9             | cut 3 warns        | cut 3 warns
 debounce           | listener    | done   | done 2             | done 2             | done 2             | done 2
 debounce           | no listener | done   | done 2             | done 2             | done 2             | done 2
 debounce           | handler     | done   | done 2             | done 2             | done 2             | done 2
-late debounce      | listener    | done   | done 11            | done 11            | cut 3 warns        | cut 3 warns
+late debounce      | listener    | done   | done 11            | done 11            | done 11            | cut 3 warns
 late debounce      | no listener | done   | done 11            | done 11            | done 11            | done 11
 late debounce      | handler     | done   | done 11            | done 11            | done 11            | done 11
 late debounce      | no teardown | done   | done 11            | done 11            | done 11            | done 11
@@ -80,8 +81,8 @@ cron job           | no listener | ends   | ends 1             | ends 1         
 cron job           | handler     | ends   | ends 1             | ends 1             | ends 1             | ends 1
 imminent cron job  | listener    | ends   | ends 1             | ends 1             | ends 1             | ends 1
 imminent cron job  | no listener | ends   | ends 1             | ends 1             | ends 1             | ends 1
-queue poller       | listener    | stays 3       | ends timeout       | ends timeout       | ends 3       | ends 3
-queue poller       | no listener | stays 3 warns | ends timeout warns | ends timeout warns | ends 3 warns | ends 3 warns
+queue poller       | listener    | stays 3       | ends timeout       | ends timeout       | ends 6       | ends 3
+queue poller       | no listener | stays 3 warns | ends timeout warns | ends timeout warns | ends 6 warns | ends 3 warns
 queue poller       | handler     | stays 3       | ends timeout       | ends timeout       | ends 3       | ends 3
 queue poller       | no teardown | stays 3 warns | ends timeout warns | ends timeout warns | ends 3 warns | ends 3 warns
 idle thread        | listener    | ends   | ends 3             | ends 3             | ends 3             | ends 3

@@ -111,9 +111,7 @@ async function runCell(cell: Cell, command: Command, onStarted: () => void): Pro
     } else server.signal(cause === 'stop' ? 'SIGTERM' : 'SIGHUP')
     if (cause === 'recycle' || cause === 'reload') await server.logged(/^kid \d+ leaves/)
     const startedAt = performance.now()
-    // A single reload does not wait for the client, which must not get ahead of a slow kid.
-    if (webSocket && cause !== 'single reload')
-      void letTimePass(2_000).then(() => webSocket.resume())
+    if (webSocket) void letTimePass(2_000).then(() => webSocket.resume())
     if (isNode) killTimer = setTimeout(() => server.killAll(), nodeKillMs)
     await waitUntil(() => !isAlive(kid), 'the kid to exit', 60_000)
     const waitSeconds = (performance.now() - startedAt) / 1_000

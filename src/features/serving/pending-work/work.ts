@@ -108,20 +108,17 @@ export class PendingWork implements TrackedWork {
     return pending
   }
 
-  /**
-   * Whether a surplus kid has more than background work. Such work ends before the drain can see it,
-   * and may leave a debounced save that looks like a loop, or data for an interval to flush. So it
-   * counts as having lasted until the drain's first poll.
-   */
+  /** Whether a surplus kid has more than background work. */
   async isWorking(): Promise<boolean> {
     if (!(await this.#hasWorkOfSurplusKid())) return false
-    this.#wasWorking = true
-    this.#hasRequestWork = true
+    this.#recordWorkBeforeDrain()
     return true
   }
 
   peek(scope: PendingWorkScope): PendingItem[] {
-    return this.#listPending(scope, performance.now())
+    const pending = this.#listPending(scope, performance.now())
+    if (pending.filter(isRequestWork).some(isAwaitedWork)) this.#recordWorkBeforeDrain()
+    return pending
   }
 
   beforeListeners(): void {
@@ -150,6 +147,15 @@ export class PendingWork implements TrackedWork {
     if (this.#responses.hasBusyQueueWorker) return true
     const scope = scopeOfSurplusKid(startedAt, this.#upAt)
     return this.#listPending(scope, startedAt, newWorkHistory()).some(isAwaitedWork)
+  }
+
+  /**
+   * Such work ends before the drain can see it, and may leave a debounced save that looks like a
+   * loop, or data for an interval to flush. So it counts as having lasted until the next poll.
+   */
+  #recordWorkBeforeDrain(): void {
+    this.#wasWorking = true
+    this.#hasRequestWork = true
   }
 
   #recordPoll(followsClient: boolean): void {

@@ -20,7 +20,7 @@ const maxCleanupReserveMs = 3_000
 /** Without such code, the exit itself has this long, or a tenth of the timeout. */
 const maxExitReserveMs = 1_000
 /** How long raw connections, WebSockets and other kids may delay the signal of an urgent exit. */
-const urgentRawTimeoutMs = 5_000
+export const urgentRawTimeoutMs = 5_000
 /** How long work may delay an exit that is being waited for. `docker stop` allows 10 s in total. */
 const urgentWorkTimeoutMs = 3_000
 /** Timers and threads from the startup get this long after the last client. */

@@ -1,6 +1,12 @@
 /** Which connections, and which pending work, a drain waits for. */
 
-import { backgroundGraceMs, deadlinesOf, hasShutdownCode, isPast } from './deadlines.js'
+import {
+  backgroundGraceMs,
+  deadlinesOf,
+  hasShutdownCode,
+  isPast,
+  urgentRawTimeoutMs,
+} from './deadlines.js'
 import type { ConnectionFacts, DrainFacts, PendingWorkScope } from './facts.js'
 import { hasReached, isExitUrgent, isInSignal } from './state.js'
 import type { Drain } from './types.js'
@@ -32,13 +38,16 @@ export function isFinished(drain: Drain, connection: ConnectionFacts): boolean {
   const { isOpen, isRaw } = connection
   if (!isAppHandlingShutdown(drain.facts))
     return isRaw ? isExitUrgent(drain.state) : isOpen && connection.isStream
-  return (isOpen && connection.isIdle) || (isRaw && isPast(drain, 'raw'))
+  if (isOpen && connection.isIdle) return true
+  // A raw connection that was already quiet during the predrain has had its time there.
+  const predrainMs = drain.now - (drain.state.predrain?.startedAt ?? Infinity)
+  return isRaw && (isPast(drain, 'raw') || (predrainMs >= urgentRawTimeoutMs && connection.isQuiet))
 }
 
 /** Whether a drain that somebody waits for would not close this connection soon. */
 export function holdsDrain(drain: Drain, connection: ConnectionFacts): boolean {
   if (!connection.isOpen || connection.isSessionStream) return false
-  return connection.isRaw ? !connection.isQuiet : !isFinished(drain, connection)
+  return (connection.isRaw && !connection.isQuiet) || !isFinished(drain, connection)
 }
 
 /** Libraries such as log4js write only in the primary, so that is the last kid to exit. */

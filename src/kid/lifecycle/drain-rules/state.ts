@@ -70,7 +70,7 @@ export function newDrainState(settings: KidSettings) {
     hasQuit: false,
 
     // The timeout.
-    startedAt: 0,
+    startedAt: never,
     /** When the parent kills the kid. */
     killDeadline: never,
     /** The deadline of the server's stop. */

@@ -5,11 +5,11 @@ import {
   deadlinesOf,
   measureProgress,
 } from '../../../../../src/kid/lifecycle/drain-rules/deadlines.js'
+import type { DrainFacts } from '../../../../../src/kid/lifecycle/drain-rules/facts.js'
 import {
   type DrainState,
   newDrainState,
 } from '../../../../../src/kid/lifecycle/drain-rules/state.js'
-import type { DrainFacts } from '../../../../../src/kid/lifecycle/drain-rules/facts.js'
 import type { KidSettings } from '../../../../../src/protocol/kid-settings.js'
 
 type Changes = Partial<Omit<DrainState, 'settings'>> & {
@@ -22,6 +22,7 @@ function createDrain({ settings, hasListeners = true, ...changes }: Changes) {
   const allSettings = { given: [], waitForWork: 'on', hasClients: true, maxKids: 1, ...settings }
   const state = {
     ...newDrainState(allSettings as KidSettings),
+    startedAt: 0,
     lastResponseAt: 1_000,
     killDeadline: 30_000,
     parentTimeoutMs: 30_000,
