@@ -6,6 +6,7 @@
 import type { Event } from '../../../src/core/events.js'
 import { isIdle } from '../../../src/core/kids/kid-states.js'
 import { isPoolMember } from '../../../src/core/kids/pool-indexes.js'
+import { isNearConnectionLimit } from '../../../src/core/kids/recycling.js'
 import type { CoreSettings } from '../../../src/core/settings.js'
 import type { State } from '../../../src/core/state.js'
 import { countPoolMembers } from '../../unit/core/invariants.js'
@@ -207,6 +208,8 @@ function hasRightSize(state: State): boolean {
   const { minKids, minSpare, maxSpare, maxKids, maxAge } = state.settings
   // With maxAge, kids are replaced constantly.
   if (maxAge < never) return true
+  // One copy that is near maxConnections has left the pool, but gets no successor before its exit.
+  if (state.settings.runsApp && [...state.kids.values()].some(isNearConnectionLimit)) return true
   const kids = countPoolMembers(state)
   const firstIndexKids = [...state.kids.values()].filter(
     (kid) => isPoolMember(kid) && kid.index === 0,

@@ -61,7 +61,8 @@ testScripts({
   'predrain: the wait is reported once the kid has named its cause, and then only every 5 s': [
     oneCopy,
     `${reloadWaits}; runFor 1500ms; kid1 sends awaits "a request" + turn: predraining kid1;
-    kid1 sends awaits "a timer" + turn; runFor 4999ms; runFor 1ms: predraining kid1`,
+    kid1 sends awaits "a timer" + turn; runFor 4999ms; nextTurnIn: 1ms;
+    runFor 1ms: predraining kid1`,
   ],
   'predrain: the lines of a kid that was not asked change nothing': [
     oneCopy,
@@ -90,6 +91,16 @@ testScripts({
     minKids: 2,
     maxKids: 2,
   }),
+  'predrain: in a reload from a pool to one copy, only the last kid waits': [
+    { ...oneCopy, startKids: 2, minKids: 2, maxKids: 2 },
+    `${isUp}; reloadAsOneCopy + turn: ${drains('reload')};
+    kid1 dies exitCode=0: gone kid1; turn: ${isAsked('kid2')}`,
+  ],
+  'predrain: a kid on its last job takes no clients, and drains at once': [
+    { ...oneCopy, maxConnections: 1 },
+    `kidsSupport pings; turn; connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
+    kid1 accepts 1; reload + turn: watch listener0; runFor 2000ms: ${drains('reload')}`,
+  ],
   'predrain: a kid over maxRss drains at once': [
     oneCopy,
     `${isUp}; kid1 exceedsMaxRss + turn: ${drains('maxRss: 300 MB')}`,

@@ -111,6 +111,10 @@ const eventByVerb: Readonly<Record<string, (phrase: Phrase, scenario: Scenario) 
     settings: state.settings,
     drainsFirst: true,
   }),
+  reloadAsOneCopy: (_, { state }) => ({
+    type: 'reload',
+    settings: { ...state.settings, reloadStep: 0, startKids: 1, minKids: 1, maxKids: 1 },
+  }),
   reloadQueued: () => ({ type: 'reloadQueued' }),
   abortCanary: () => ({ type: 'abortCanary', reason: 'asked' }),
   freezePool: (phrase) => ({ type: 'freeze', thawsOnStart: phrase.has('thawsOnStart') }),
