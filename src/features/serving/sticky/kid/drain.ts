@@ -39,6 +39,7 @@ export class SessionDrain {
     this.#closeTunnelServer = closeTunnelServer
     kid.connections.parking.onDrainPoll(() => this.#onPoll())
     kid.connections.hasSessionRequest = (connection) => this.#requestsBySlot.has(connection)
+    kid.connections.hasOnlySessionStreams = (connection) => this.#hasOnlyStreams(connection)
     kid.connections.sessionStreamOf = (connection) => {
       if (!this.#isClosed || !this.#hasOnlyStreams(connection)) return undefined
       if ([...this.#requestsOf(connection)].some((each) => each.isRelayedUpgrade)) return 'upgrade'
@@ -65,7 +66,7 @@ export class SessionDrain {
     const all = [...connections.openConnections].filter(({ isOpen }) => isOpen)
     if (!this.#isClosed) {
       const isFinished = all.every((each) => this.#mayBeEndedEarly(each) || drain.isFinished(each))
-      if (!isFinished && now < drain.deadlines.signalDeadline) return
+      if (!isFinished && now < drain.deadlines.signal) return
       this.#isClosed = true
       this.#closeTunnelServer()
     }
