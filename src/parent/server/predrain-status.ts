@@ -9,6 +9,8 @@ import { describePredrain, type PredrainStatus } from './predrain-text.js'
 export function readPredrainStatus(parent: ParentView | undefined): PredrainStatus | undefined {
   const predrain = parent?.state.predrain
   if (parent === undefined || predrain === undefined) return undefined
+  // If something else has drained the copy, the core ends the wait only in its next turn.
+  if (parent.state.kids.get(predrain.kid)?.stage !== 'up') return undefined
   const leftMs = Math.max(0, Math.round(predrain.endsAt - performance.now()))
   const { kid = predrain.kid, awaits } = predrain.busyKids.find((busy) => busy.awaits) ?? {}
   if (awaits === undefined) return { kid, leftMs }
