@@ -117,6 +117,27 @@ const scenes: Record<string, (t: Test) => Promise<void>> = {
       await run.stop(t)
     }),
 
+  'a reload of one copy says what the old kid waits for': (t) =>
+    withScene(
+      t,
+      ['--status-full', '--reload-check', 'off', '--leave-timeout', '10m'],
+      async (scene) => {
+        const { site, run, page, waitForText } = scene
+        const [client] = await holdRequests(scene, 1)
+        const reload = site.ctl('reload')
+        await waitForText('troubles', 'kid 1 waits for a request (in progress: GET /hold)')
+        await waitForText(
+          'troubles',
+          'in progress: generation 2 is waiting for 1 older kid to exit',
+        )
+        await takeScreenshot(page, 'predrain')
+        client?.socket.resetAndDestroy()
+        await reload
+        await page.locator('#troubles li', { hasText: 'waits for' }).waitFor({ state: 'detached' })
+        await run.stop(t)
+      },
+    ),
+
   'rejected code on disk is explained, also after the last kid has died': (t) =>
     withScene(t, ['--kids', '2', '--status-full', '--restart-delay', '5m'], async (scene) => {
       const { site, run, page, waitForText } = scene

@@ -1,11 +1,14 @@
 /**
- * Runs a seeded sequence of changes, stops and kills against one copy of an app, under traffic. No
- * step waits for the one before it, so most of them meet a wait, a drain or a start.
+ * Runs a seeded sequence of changes, stops and kills against one copy of an app, under traffic. Each
+ * round begins a change during a slow request. Two random actions then meet its wait, its drain or
+ * the start of its successor.
  */
 
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { isKidUp } from '../../../src/features/admin/report/health.js'
+import type { ServerReport } from '../../../src/features/admin/report/report.js'
 import { Connection, sendRequest } from '../../support/clients/http.js'
 import { isAlive, killAll, letTimePass, waitUntil } from '../../support/harness/processes.js'
 import { cliPath, fixture, TestProcess } from '../../support/harness/test-process.js'
@@ -25,16 +28,20 @@ type Action =
   | 'kill the oldest parent'
   | 'kill the newest parent'
 
-/** The changes that wait are listed more often. */
+const changes = ['reload', 'upgrade'] as const
 const actions: readonly Action[] = [
-  ...(['reload', 'reload', 'reload', 'upgrade', 'upgrade', 'upgrade'] as const),
-  ...(['reload --force', 'upgrade --force', 'stop', 'kill the app', 'kill the app'] as const),
-  ...(['kill the oldest parent', 'kill the newest parent'] as const),
+  ...changes,
+  'reload --force',
+  'upgrade --force',
+  'stop',
+  'kill the app',
+  'kill the oldest parent',
+  'kill the newest parent',
 ]
 
-const stepCount = 5
-const maxPauseMs = 700
-const maxRequestMs = 1_500
+const roundCount = 2
+const maxPauseMs = 500
+const maxHoldMs = 1_000
 const probeIntervalMs = 50
 
 export interface SequenceResult {
@@ -54,15 +61,23 @@ export async function runSequence(seed: number): Promise<SequenceResult> {
   let stepsInWait = 0
   let problem: string | undefined
   try {
-    await site.ensureServing()
-    for (let count = 0; count < stepCount; count++) {
-      const action = random.pick(actions)
-      steps.push(action)
-      site.sendSlowRequest(random.upTo(maxRequestMs))
-      await letTimePass(random.upTo(maxPauseMs))
-      if (await site.isInWait()) stepsInWait++
-      await site.perform(action)
-      if (action === 'stop' || action.endsWith('parent')) await site.ensureServing()
+    for (let round = 0; round < roundCount; round++) {
+      const [change, ...others] = [random.pick(changes), random.pick(actions), random.pick(actions)]
+      steps.push([change, ...others].join(' + '))
+      await site.settle()
+      await site.hold()
+      await site.perform(change)
+      await waitUntil(() => site.isInWait(), 'the wait')
+      const release = letTimePass(random.upTo(maxHoldMs)).then(() => site.release())
+      try {
+        for (const action of others) {
+          await letTimePass(random.upTo(maxPauseMs))
+          if (await site.isInWait()) stepsInWait++
+          await site.perform(action)
+        }
+      } finally {
+        await release
+      }
     }
     await site.finish()
   } catch (error) {
@@ -80,8 +95,9 @@ class Site {
   readonly #root = mkdtempSync(join(tmpdir(), 'preforkd-'))
   readonly #appSocket = join(this.#root, 'app.sock')
   readonly #controlSocket = join(this.#root, 'control')
-  /** The commands and the slow requests. They may fail, but must end. */
-  readonly #requests: Promise<unknown>[] = []
+  readonly #gate = join(this.#root, 'gate')
+  /** The reloads and upgrades. They may fail, but must end. */
+  readonly #changes: Promise<unknown>[] = []
   readonly #probeTimer = setInterval(() => void this.#probe(), probeIntervalMs)
   #server: TestProcess | undefined
 
@@ -95,16 +111,29 @@ class Site {
     return this.#server?.outputTail ?? ''
   }
 
-  /** Waits for an answer. Like a service manager, it starts a server once the last one is gone. */
-  async ensureServing(): Promise<void> {
+  /**
+   * Waits until the changes have ended and the app answers. Like a service manager, it starts a
+   * server once the last one is gone.
+   */
+  async settle(): Promise<void> {
+    await Promise.all(this.#changes)
     await waitUntil(async () => {
       if (this.#livePids().length === 0) this.#startServer()
-      return (await sendRequest(this.#appSocket)).status === 200 && (await this.#isRunning())
+      return (await sendRequest(this.#appSocket)).status === 200 && (await this.#isAtRest())
     }, 'a server that answers')
   }
 
-  sendSlowRequest(durationMs: number): void {
-    this.#requests.push(sendRequest(this.#appSocket, `/wait?${durationMs}`))
+  /** Sends a request that the app answers only after `release`. */
+  async hold(): Promise<void> {
+    const server = this.#server as TestProcess
+    const count = server.lines(/^holding/).length
+    rmSync(this.#gate, { force: true })
+    void sendRequest(this.#appSocket, '/hold')
+    await server.logged(/^holding/, count + 1)
+  }
+
+  release(): void {
+    writeFileSync(this.#gate, '')
   }
 
   async isInWait(): Promise<boolean> {
@@ -120,13 +149,12 @@ class Site {
       killAll(appPids.filter((pid) => livePids.includes(pid)).slice(-1))
     else if (action === 'kill the oldest parent') await kill(parents.slice(0, 1))
     else if (action === 'kill the newest parent') await kill(parents.slice(-1))
-    else this.#requests.push(this.#post(commandPaths[action]))
+    else this.#changes.push(this.#post(commandPaths[action]))
   }
 
   /** Checks that the server has recovered, and that a stop leaves no process. */
   async finish(): Promise<void> {
-    await Promise.all(this.#requests)
-    await this.ensureServing()
+    await this.settle()
     await this.#post('/stop')
     await waitUntil(() => this.#livePids().length === 0, 'the end of the server')
   }
@@ -159,8 +187,12 @@ class Site {
     await connection.disconnect()
   }
 
-  async #isRunning(): Promise<boolean> {
-    return (await sendRequest(this.#controlSocket, '/readyz')).status === 200
+  async #isAtRest(): Promise<boolean> {
+    const { status, text } = await sendRequest(this.#controlSocket, '/status')
+    if (status !== 200) return false
+    const { phase, reloading, predrain, kids } = JSON.parse(text) as ServerReport
+    const isUp = kids.length > 0 && kids.every(isKidUp)
+    return phase === 'running' && isUp && !reloading && predrain === undefined
   }
 
   async #post(path: string): Promise<void> {

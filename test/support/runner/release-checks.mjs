@@ -22,7 +22,7 @@ export function listChecks(suitesFolder) {
     })),
     plain('conformance'),
     { name: 'third-party', suite: ['conformance', '--apps', '', ...suitesFlag] },
-    ...['explore', 'operators'].map(plain),
+    ...['explore', 'operators', 'overlaps'].map(plain),
     ...['drain', 'distant', 'faults', 'posix', 'sanitize', 'programs'].map(plain),
     ...['recipes', 'sessions', 'reloads', 'heaps'].map(plain),
   ]

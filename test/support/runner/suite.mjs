@@ -16,6 +16,7 @@ const suites = {
   outside: { file: 'test/suites/outside/main.ts', about: 'real proxies, systemd, Kubernetes, gVisor and qemu' },
   sessions: { file: 'test/suites/sessions/main.ts', about: 'sticky sessions with real clients' },
   reloads: { file: 'test/suites/reloads/main.ts', about: 'the check of a reload, on good and bad releases' },
+  overlaps: { file: 'test/suites/overlaps/main.ts', about: 'sequences of changes and kills, in which two copies must never run at once' },
   operators: { file: 'test/suites/operators/main.ts', about: 'sequences of deploys and commands, against a model of the manual' },
   drain: { file: 'test/suites/drain/main.ts', about: 'the drain contract, with the measured waits' },
   distant: { file: 'test/suites/distant/main.ts', about: 'reloads under clients that are 50 ms away' },
