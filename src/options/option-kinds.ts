@@ -20,6 +20,13 @@ export type Duration = number | string
 /** A number of bytes, or a string with a unit: `300MB`, `1GiB`. From 1 MB to 1 PB. */
 export type Size = number | string
 
+/** The keywords, with `true` for `on` and `false` for `off`. See `normalizeKeyword`. */
+export type KeywordInput<Word extends string> = Word extends 'on'
+  ? Word | true
+  : Word extends 'off'
+    ? Word | false
+    : Word
+
 /**
  * The value type of an option. `Input` is what a user may pass, and `Value` is the validated
  * result.
@@ -106,7 +113,7 @@ export function integerOrKeywordKind<const Word extends string>(
   word: Word,
   min: number,
   max: number,
-): OptionKind<number | Word, number | Word> {
+): OptionKind<number | KeywordInput<Word>, number | Word> {
   const number = integerKind(min, max)
   return {
     ...number,
@@ -133,7 +140,7 @@ export function toWordList(input: unknown): unknown {
 export function choiceKind<const Word extends string>(
   words: readonly Word[],
   placeholder = words.join('|'),
-): OptionKind<Word, Word> {
+): OptionKind<KeywordInput<Word>, Word> {
   const expected = `${words.slice(0, -1).join(', ')} or ${words.at(-1)}`
   return {
     placeholder,
@@ -192,7 +199,7 @@ export const durationKind: OptionKind<Duration, number> = {
 }
 
 /** A duration, or `off`, which becomes undefined. */
-export const durationOrOffKind: OptionKind<Duration | 'off', number | undefined> = {
+export const durationOrOffKind: OptionKind<Duration | KeywordInput<'off'>, number | undefined> = {
   placeholder: 'TIME|off',
   canBeOff: true,
   parse: (input, label) =>
@@ -201,7 +208,7 @@ export const durationOrOffKind: OptionKind<Duration | 'off', number | undefined>
 }
 
 /** Like `durationOrOffKind`, but zero, with or without a unit, also means `off`. */
-export const delayKind: OptionKind<Duration | 'off', number | undefined> = {
+export const delayKind: OptionKind<Duration | KeywordInput<'off'>, number | undefined> = {
   ...durationOrOffKind,
   parse(input, label) {
     if (input === 0 || input === '0' || normalizeKeyword(input) === 'off') return undefined
@@ -219,7 +226,10 @@ export const durationOrNeverKind: OptionKind<Duration | 'never', number | 'never
 }
 
 /** `on`, `off` or a duration. */
-export const switchOrDurationKind: OptionKind<Duration | 'on' | 'off', number | 'on' | 'off'> = {
+export const switchOrDurationKind: OptionKind<
+  Duration | KeywordInput<'on' | 'off'>,
+  number | 'on' | 'off'
+> = {
   placeholder: 'on|off|TIME',
   parse: (input, label) => {
     const word = normalizeKeyword(input)
@@ -229,7 +239,7 @@ export const switchOrDurationKind: OptionKind<Duration | 'on' | 'off', number | 
 }
 
 /** A kid's memory size in bytes, or `off`, which becomes undefined. */
-export const sizeOrOffKind: OptionKind<Size | 'off', number | undefined> = {
+export const sizeOrOffKind: OptionKind<Size | KeywordInput<'off'>, number | undefined> = {
   placeholder: 'SIZE|off',
   canBeOff: true,
   parse(input, label) {

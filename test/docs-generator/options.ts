@@ -59,8 +59,10 @@ variable. Options marked "in code", and [hooks](config-files.md#hooks), have
 neither a flag nor a variable.
 
 Times need a unit, as in \`500ms\`, \`5s\`, \`2m\` or \`1h\`. So do sizes, as in \`300MB\`
-or \`1GiB\`. In code, you can also give a number of milliseconds or bytes. A value
-in square brackets is optional: \`--preload\` means \`--preload on\`.
+or \`1GiB\`. In code, you can also give a number of milliseconds or bytes.
+Booleans stand for \`on\` and \`off\`, unless the option takes a file, an address or
+a schedule. A value in square brackets is optional: \`--preload\` means
+\`--preload on\`.
 
 A note such as "(http, scgi)" names the values of \`protocol\` to which an option
 applies. The [glossary](glossary.md) explains terms such as kid and slot.

@@ -1,14 +1,14 @@
 /** Options that refuse a client by its address. */
 
 import type { OptionConflict, OptionDefinitions } from '../option-definition.js'
-import { integerOrKeywordKind, type OptionKind } from '../option-kinds.js'
+import { integerOrKeywordKind, type KeywordInput, type OptionKind } from '../option-kinds.js'
 import { networkListKind } from './proxy-protocol.js'
 
 /** The highest `maxPerClient`. A connection costs a system call for each one that its client has. */
 export const maxConnectionsPerClient = 1_000
 
 const countKind = integerOrKeywordKind('off', 1, maxConnectionsPerClient)
-const countOrOffKind: OptionKind<number | 'off', number | undefined> = {
+const countOrOffKind: OptionKind<number | KeywordInput<'off'>, number | undefined> = {
   ...countKind,
   canBeOff: true,
   parse(input, label) {

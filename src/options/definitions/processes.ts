@@ -66,7 +66,8 @@ const envAtStart: NodeJS.ProcessEnv = { ...process.env }
  * Environment variables for kids. A reserved name is rejected, but only ignored if it has this
  * process's own value, as in `{ ...process.env }`.
  */
-const envKind: OptionKind<EnvironmentVariables, EnvironmentVariables> = {
+/** The input has the type of `process.env`, so that it can be passed. */
+const envKind: OptionKind<Partial<EnvironmentVariables>, EnvironmentVariables> = {
   placeholder: undefined,
   parse(input, label) {
     if (typeof input !== 'object' || input === null || Array.isArray(input)) {

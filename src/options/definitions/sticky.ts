@@ -1,7 +1,7 @@
 /** The `sticky` option, for sessions that live in the memory of one kid. */
 
 import { handlersOnlyConflict, type OptionDefinitions } from '../option-definition.js'
-import { type OptionKind, throwInvalidValue } from '../option-kinds.js'
+import { type KeywordInput, type OptionKind, throwInvalidValue } from '../option-kinds.js'
 
 /** Which requests go to the kid that created their session. */
 export type StickyMode = 'auto' | 'off' | `cookie:${string}`
@@ -9,7 +9,7 @@ export type StickyMode = 'auto' | 'off' | `cookie:${string}`
 /** A cookie's name is a token (RFC 6265, 4.1.1), and is case-sensitive. */
 const stickyPattern = /^(?:(auto|off)|cookie:([\w!#$%&'*+.^`|~-]+))$/i
 
-const stickyKind: OptionKind<StickyMode, StickyMode> = {
+const stickyKind: OptionKind<KeywordInput<StickyMode>, StickyMode> = {
   placeholder: 'auto|off|cookie:NAME',
   parse(input, label) {
     const text = input === false ? 'off' : input

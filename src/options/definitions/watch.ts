@@ -5,7 +5,7 @@ import { type OptionKind, pathKind } from '../option-kinds.js'
 
 /** Extra paths to watch besides the files that kids load; empty for `on`. */
 const watchPathsKind: OptionKind<
-  boolean | string | readonly string[],
+  boolean | string | readonly (boolean | string)[],
   readonly string[] | undefined
 > = {
   placeholder: '[PATH]',
