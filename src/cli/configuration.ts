@@ -172,9 +172,8 @@ export function checkEmptyAllowFrom({ env, explicitOptions }: Configuration): Lo
 export function withListenAddresses(
   { explicitOptions, origins, ...rest }: Configuration,
   listenAddresses: readonly string[],
-  origin: OptionOrigin = 'environment',
 ): Configuration {
-  const newOrigins = new Map(origins).set('listen', origin)
+  const newOrigins = new Map(origins).set('listen', 'environment')
   return buildConfiguration(
     { ...explicitOptions, listen: listenAddresses },
     { ...rest, origins: newOrigins },

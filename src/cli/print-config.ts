@@ -53,13 +53,15 @@ function formatValue(name: OptionName, givenOptions: PreforkerOptions, options: 
   const {
     kind,
     default: standard,
+    appDefault,
     defaultDescription,
     appDefaultDescription,
   } = getOptionDefinition(name)
   const isAppDefault = options.serves.kind === 'app' && givenOptions[name] === undefined
   if (isAppDefault && appDefaultDescription !== undefined) return appDefaultDescription
   // Show addresses as the user wrote them, including names, modes and owners.
-  if (name === 'listen') return JSON.stringify([givenOptions.listen ?? standard].flat())
+  if (name === 'listen')
+    return JSON.stringify([isAppDefault ? appDefault : (givenOptions.listen ?? standard)].flat())
   if (name === 'single') return options.isSingle ? 'on' : 'off'
   if (name === 'kids' && options.isSingle) return `${singleModeOptions.kids}`
   if (name === 'kids' && isAuto(name, givenOptions.kids)) return 'auto'

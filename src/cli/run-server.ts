@@ -2,7 +2,6 @@
 
 import { exitCodes } from '../common/errors.js'
 import { inheritedAddresses } from '../features/operations/service/system/handover-format.js'
-import { listenChosenByApp } from '../options/definitions/serving.js'
 import { describeIneffectiveOptions } from '../options/ineffective-options.js'
 import { assertEnoughDescriptors } from '../system/processes/descriptor-limits.js'
 import type { FileTrust } from '../system/processes/file-trust.js'
@@ -54,14 +53,12 @@ export async function runServer(
     const start = computeStartIdentity(read, cwd, flags.envFiles, typedCommand)
     const configuration = { ...read, start }
     const { explicitOptions, env: known } = configuration
-    if (explicitOptions.listen !== undefined) return configuration
-    if (explicitOptions.app === undefined) {
-      // Ignore PORT with --only, because several servers cannot share one port.
-      return flags.only === undefined
-        ? applyPortVariable(configuration, known, inheritedListeners)
-        : configuration
-    }
-    return withListenAddresses(configuration, [listenChosenByApp], 'default')
+    if (explicitOptions.listen !== undefined || explicitOptions.app !== undefined)
+      return configuration
+    // Ignore PORT with --only, because several servers cannot share one port.
+    return flags.only === undefined
+      ? applyPortVariable(configuration, known, inheritedListeners)
+      : configuration
   }
   if (flags.action === 'serve') {
     if (flags.only !== undefined) {

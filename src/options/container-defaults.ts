@@ -15,11 +15,11 @@ export const containerLogOptions = { logFile: '-', logSeverity: 'on' } as const
  * stop, so `leaveTimeout` and `drainGrace` must not follow the shorter `stopTimeout`.
  */
 export function containerDefaults(explicitOptions: OptionValues): Partial<Options> {
-  const { container, log, kidOutput = 'log' } = explicitOptions
+  const { app, container, log, kidOutput = 'log' } = explicitOptions
   if (container !== 'on') return {}
   const defaults = {
     stopTimeout: stopTimeoutMs,
-    listen: [parseListenAddress(':8000', 'listen')],
+    ...(app === undefined && { listen: [parseListenAddress(':8000', 'listen')] }),
     ...(log === undefined && containerLogOptions),
     // Raw output has no severities, and a log on stdout would take the app's stderr with it.
     ...(kidOutput !== 'log' && { logFile: undefined }),

@@ -129,8 +129,9 @@ export const servingOptionDefinitions = {
     kind: addressesKind,
     // Without a host, only clients on this machine can connect.
     default: '8000',
+    appDefault: listenChosenByApp,
     autoDescription:
-      'the addresses that an app passes to listen(); otherwise :PORT if that variable is set, else 8000; in the library, 8000',
+      'the addresses that an app passes to listen(); otherwise 8000, but the command uses :PORT if that variable is set',
     description:
       'Where to listen: 8000 for localhost only, HOST:8000, [::1]:8000, :8000 for all interfaces, unix:/PATH?mode=0660, fd:3, systemd or systemd:NAME. The prefix NAME= names a listener, and the suffix ?tls enables TLS. Use off for an app without clients, such as a queue consumer.',
     consumers: ['parent'],

@@ -28,3 +28,8 @@ test('container: changes four defaults, and explicit options win', async (t) => 
   for (const kidOutput of ['raw', 'inherit'] as const)
     t.equal(parse({ container: 'on', kidOutput }).logFile, undefined)
 })
+
+test('container: an app chooses its own addresses, as it does by default', async (t) => {
+  for (const container of ['on', 'off'] as const)
+    t.strictSame(parseOptions({ app: '/app.js', container }).listen, [], container)
+})

@@ -30,6 +30,7 @@ const computedDefaults: Partial<Options> = {
   maxSpare: 4,
   maxKids: Math.max(16, 2 * cpus),
   fixed: false,
+  listen: parseOptions({ handler: 'h.js', listen: '8000' }).listen,
   slots: 1,
   acceptTimeout: 1_000,
   hangTimeout: 30_000,
