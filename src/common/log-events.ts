@@ -265,6 +265,7 @@ export const logEvents = [
   'preforkd.shutdown.exit_hook_failed', // error: The final report of metrics failed.
   'preforkd.messages.send_failed', // warn
   'preforkd.metrics.report_failed', // warn
+  'preforkd.metrics.not_shared', // warn: `shareMetrics` has no effect in a handler.
   'preforkd.access_log.lines_dropped', // warn: The parent did not read them in time.
   'preforkd.access_log.not_http', // warn
   'preforkd.debugger.listening', // info

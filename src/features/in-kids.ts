@@ -25,6 +25,7 @@ export const inKids: readonly FeatureEntry[] = [
   [({ preload }) => preload !== 'off', () => import('./serving/handlers/warm-up.js')],
   [({ loadedFd }) => loadedFd !== undefined, () => import('./operations/watch/in-kids.js')],
   [({ serves }) => serves.kind !== 'program', () => import('./serving/messages/in-kids.js')],
+  [({ serves }) => serves.kind === 'handler', () => import('./monitoring/metrics/in-kids.js')],
   [({ serves }) => serves.kind === 'app', () => import('./serving/apps/in-kids.js')],
   [(settings) => settings.debugger !== undefined, () => import('./monitoring/stacks/in-kids.js')],
   [({ leakGuard }) => leakGuard === 'on', () => import('./monitoring/memory/in-kids.js')],

@@ -6,7 +6,12 @@ import { isDeepStrictEqual } from 'node:util'
 import { formatLabels } from '../../../common/prometheus-format.js'
 import { addExitHook } from '../../../kid/runtime/handler/exit-hooks.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
-import { appKidKey, exitHooksKey } from '../../../kid/runtime/handler/shared-symbols.js'
+import {
+  appKidKey,
+  exitHooksKey,
+  metricsPublisherKey,
+} from '../../../kid/runtime/handler/shared-symbols.js'
+import type { MetricsPublisher } from './in-kids.js'
 import {
   type Aggregator,
   coversOnlyLiveKids,
@@ -24,12 +29,12 @@ export interface MetricsRegistry {
 
 /**
  * Publishes a registry's metrics on the parent's `/metrics` page, aggregated with those of all
- * other kids. Call and await this in `setup`. Rejects with Error if the server runs without the
- * `messages` option, and with ChannelError if the parent does not accept the metrics. Further calls
- * add their registries. If several have a metric of the same name, the newest registry wins.
+ * other kids. A call without `kid` works at any time, and in a handler logs a warning if it cannot
+ * publish. A call with `kid` belongs in `setup`, and rejects with Error if the server runs without
+ * the `messages` option, or with ChannelError if the parent does not accept the metrics.
  *
- * An app that listens by itself passes only the registry. Outside preforkd, that call does
- * nothing.
+ * Further calls add their registries. If several have a metric of the same name, the newest registry
+ * wins. Outside preforkd, a call without `kid` does nothing.
  */
 export function shareMetrics(kid: Kid, registry: MetricsRegistry): Promise<void>
 export function shareMetrics(registry: MetricsRegistry): Promise<void>
@@ -38,8 +43,15 @@ export async function shareMetrics(
   registry?: MetricsRegistry,
 ): Promise<void> {
   if (registry !== undefined) return reporterOf(first as Kid)(registry)
-  const kid = (process as { [appKidKey]?: Promise<Kid> })[appKidKey]
-  if (kid !== undefined) await reporterOf(await kid)(first as MetricsRegistry)
+  const publish = (kid: Kid) => reporterOf(kid)(first as MetricsRegistry)
+  const { [appKidKey]: appKid, [metricsPublisherKey]: publisher } = process as KidGlobals
+  await (appKid === undefined ? publisher?.(publish) : publish(await appKid))
+}
+
+/** What a kid sets on `process`, if it runs an app or a handler. */
+interface KidGlobals {
+  readonly [appKidKey]?: Promise<Kid>
+  readonly [metricsPublisherKey]?: MetricsPublisher
 }
 
 /** Adds a registry to the kid's reports, and sends one. */
