@@ -49,7 +49,10 @@ export interface StateView
   readonly isUpgrading: boolean
   readonly numbers: ReadonlyPick<State['numbers'], 'nextKid'>
   readonly generations: ReadonlyPick<State['generations'], 'current' | 'last' | 'forking'>
-  readonly overload: ReadonlyPick<State['overload'], 'beganAt' | 'reportedSince' | 'lastSeenAt'>
+  readonly overload: ReadonlyPick<
+    State['overload'],
+    'beganAt' | 'reportedSince' | 'lastSeenAt' | 'total'
+  >
   readonly pool: ReadonlyPick<
     State['pool'],
     | 'hasEverBeenUp'

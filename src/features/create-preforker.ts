@@ -89,6 +89,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     requestStatistics: scoreboard.stats,
     inspections: stacks.inspections,
     currentOverload: () => overloadLog.loggedEpisode,
+    suggestedSlots: () => overloadLog.suggestedSlots,
     sampleLeaks: memory.sampleLeaks,
     readMemoryLimit: lowestMemoryLimit,
     appMetrics: () => appMetrics.toPrometheusText(),

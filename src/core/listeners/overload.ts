@@ -4,7 +4,6 @@
 
 import type { OldConnection } from '../events.js'
 import { countUnansweredForListener } from '../orders/orders.js'
-import type { State } from '../state.js'
 import type { StateView } from '../state-view.js'
 import { isDueOrScheduleTurn, type Step, scheduleTurn } from '../step.js'
 import { tryCountUnreadNotice } from '../unread-notices.js'
@@ -99,7 +98,7 @@ function sendPressureNotices(step: Step): void {
 }
 
 /** The total milliseconds of overload, including the current period. */
-export function totalOverloadMs(state: State, now: number): number {
+export function totalOverloadMs(state: StateView, now: number): number {
   const { beganAt, total } = state.overload
   return beganAt === undefined ? total : total + now - beganAt
 }

@@ -14,6 +14,8 @@ export interface AdminInputs {
   readonly requestStatistics: RequestStatistics
   /** The current overload, if it has lasted long enough to be logged. */
   currentOverload(): LoggedOverload | undefined
+  /** The value to advise for `slots`, if its default causes the current overload. */
+  suggestedSlots(): number | undefined
   /** The memory limit that is closest to being reached; undefined if unknown. */
   readMemoryLimit(): MemoryUsage | undefined
   /** Samples the heap of one kid or of all. Omits the kids that cannot be sampled. */

@@ -38,9 +38,12 @@ export function decodeEscapes(text: string): string {
   return text.replace(/\\([rnt\\])/g, (_, letter: string) => escapes[letter] as string)
 }
 
+/** The highest value of `slots`. */
+export const maxSlots = 10_000
+
 export const acceptOptionDefinitions = {
   slots: {
-    kind: integerKind(1, 10_000),
+    kind: integerKind(1, maxSlots),
     default: 1,
     // Such apps are written for a single process that handles many requests concurrently.
     appDefault: 100,

@@ -72,6 +72,7 @@ export function serverReport(changes: Partial<ServerReport> = {}): ServerReport 
     states,
     maxKids: 16,
     oneCopyHint: undefined,
+    suggestedSlots: undefined,
     zygotes: [],
     listeners: [],
     clients: { dropped: 0, refused: 0 },

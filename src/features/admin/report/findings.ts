@@ -1,6 +1,6 @@
 /**
- * Diagnoses why a server is in trouble (its machine, or failing requests), as sentences for the
- * status page, `top` and `ctl`. Pure.
+ * Diagnoses why a server is in trouble (its machine, its slots, or failing requests), as sentences
+ * for the status page, `top` and `ctl`. Pure.
  */
 
 import { formatBytes, formatDuration, formatPercent } from '../../../common/format.js'
@@ -16,7 +16,7 @@ import type { MachineReport } from './machine.js'
 /** One diagnosed problem. */
 export interface HealthFinding {
   readonly kind: 'bad' | 'warn'
-  readonly about: 'kids' | 'processors' | 'memory' | 'requests'
+  readonly about: 'kids' | 'processors' | 'memory' | 'requests' | 'slots'
   /** A short headline; empty if the finding is too minor to be the headline. */
   readonly title: string
   readonly text: string
@@ -28,6 +28,7 @@ export interface DiagnosisInput {
   readonly timeScale?: number
   readonly failing?: boolean | undefined
   readonly crashing?: boolean | undefined
+  readonly suggestedSlots?: number | undefined
   readonly leak?: LeakReport | undefined
   readonly failedConnections?: FailedConnectionsReport | undefined
   readonly machine: MachineReport | undefined
@@ -65,15 +66,34 @@ const crashLoopFinding: HealthFinding = {
 /** Returns the findings, worst first. */
 export function diagnoseProblems(input: DiagnosisInput): HealthFinding[] {
   const { now, machine, requests, failing, crashing, leak, timeScale = 1 } = input
+  const slotShortage = diagnoseSlots(input)
   const findings = [
     crashing ? crashLoopFinding : undefined,
     failing && !crashing ? noKidCanStartFinding : undefined,
     ...(requests === undefined ? [] : [diagnoseFailures(requests, now)]),
     input.failedConnections && diagnoseFailedConnections(input.failedConnections),
     leak && diagnoseLeak(leak, now),
-    ...(machine === undefined ? [] : [diagnoseCpu(machine, timeScale), diagnoseMemory(machine)]),
+    // Clients that wait for the slot of an idle kid would wait on a quiet machine too.
+    slotShortage === undefined ? machine && diagnoseCpu(machine, timeScale) : undefined,
+    machine && diagnoseMemory(machine),
+    slotShortage,
   ].filter((finding) => finding !== undefined)
   return findings.sort((one, other) => Number(other.kind === 'bad') - Number(one.kind === 'bad'))
+}
+
+function diagnoseSlots({ suggestedSlots, machine }: DiagnosisInput): HealthFinding | undefined {
+  // An event loop is also idle while threads compute, and then more slots do not help.
+  if (suggestedSlots === undefined || (machine && saturatesCpus(machine))) return undefined
+  return {
+    kind: 'bad',
+    about: 'slots',
+    title: `Overloaded: every slot is taken; try --slots ${suggestedSlots}`,
+    text: `The event loops are mostly idle, but by default a kid serves one client at a time. If the handler can serve several at once, and its work does not run in threads or child processes, use --slots ${suggestedSlots} (slots: ${suggestedSlots}).`,
+  }
+}
+
+function saturatesCpus({ used, cores }: MachineReport): boolean {
+  return used >= ownCpuShareThreshold * cores
 }
 
 function diagnoseCpu(machine: MachineReport, timeScale: number): HealthFinding | undefined {
@@ -81,7 +101,7 @@ function diagnoseCpu(machine: MachineReport, timeScale: number): HealthFinding |
   if (missed < cpuWaitThresholds.warn * timeScale || missed < used) return undefined
   const coresText = cores === 1 ? 'the only CPU core' : `the ${cores} CPU cores`
   const share = formatPercent(missed / (used + missed), 2)
-  const isSelfInflicted = used >= ownCpuShareThreshold * cores
+  const isSelfInflicted = saturatesCpus(machine)
   const isBad = missed >= cpuWaitThresholds.bad * timeScale && !isSelfInflicted
   const cause = isSelfInflicted
     ? `it is saturating ${coresText} by itself`

@@ -100,6 +100,7 @@ export function buildServerReport(collector: StatusCollector) {
   const figures = mergeStats(inputs.statusSources.map((source) => source.serverStats?.()))
   const isFailing = collector.isFailingToStart
   const { isCrashing } = collector
+  const suggestedSlots = inputs.suggestedSlots()
   const report = {
     /** The `name` option; empty if unset. */
     name: server.options.name ?? '',
@@ -137,6 +138,8 @@ export function buildServerReport(collector: StatusCollector) {
     maxKids: state?.settings.maxKids ?? server.options.maxKids,
     /** How to get more kids; only for an app that runs as one copy by default. */
     oneCopyHint: server.options.isSingleByDefault ? oneCopyHint : undefined,
+    /** The value to advise for `slots`, if its default causes the current overload. */
+    suggestedSlots,
     /** The option `overload`. */
     overloadMode: server.options.overload,
     /** Admin clients that got no response. */
@@ -157,6 +160,7 @@ export function buildServerReport(collector: StatusCollector) {
       machine,
       failing: isFailing,
       crashing: isCrashing,
+      suggestedSlots,
     }),
     /** When the current overload began; 0 if there is none. */
     overloadedSince: toEpochMs(state?.overload.beganAt),

@@ -98,6 +98,7 @@ export class FakeServer {
       reloadsFailed: isInTrouble ? 1 : 0,
       maxKids: Math.max(16, this.#spec.kids),
       oneCopyHint: undefined,
+      suggestedSlots: undefined,
       ...(isInTrouble && {
         lastLostAt: now - 3 * minute,
         lastShedAt: now - minute,

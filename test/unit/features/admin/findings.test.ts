@@ -162,3 +162,25 @@ t.test('diagnose: failed connections have the same thresholds as 5xx responses',
     }).map(({ title }) => title)
   t.strictSame([0.009, 0.01, 0.05].map(titlesAt), [[], [''], ['Connections are failing']])
 })
+
+t.test('diagnose: a lack of slots replaces a busy machine, but not a saturated one', async (t) => {
+  const starved = { ...machine, missed: 1 }
+  const slots = 'slots: Overloaded: every slot is taken; try --slots 1000'
+  const cases: [Partial<DiagnosisInput>, string[]][] = [
+    [{ machine: undefined }, [slots]],
+    [{ machine: starved }, [slots]],
+    [{ machine: starved, suggestedSlots: undefined }, ['processors: The machine is too busy']],
+    [{ machine: { ...machine, used: 3, missed: 4 } }, ['processors: ']],
+    [
+      { machine: { ...machine, memory: { limit: 100, used: 99 } } },
+      ['memory: Low on memory', slots],
+    ],
+  ]
+  for (const [input, expected] of cases) {
+    const findings = diagnoseProblems({ now, machine, suggestedSlots: 1_000, ...input })
+    t.strictSame(
+      findings.map(({ about, title }) => `${about}: ${title}`),
+      expected,
+    )
+  }
+})

@@ -72,6 +72,14 @@ for (const title of ['Low on memory', 'The machine is too busy']) {
   })
 }
 
+test('health event: a lack of slots names the remedy, and hides no crash loop', async (t) => {
+  const { inputs, setCrashLoop, tick } = createEmitter(t)
+  inputs.suggestedSlots = () => 100
+  t.strictSame(await tick(), ['bad: Overloaded: every slot is taken; try --slots 100 ()'])
+  setCrashLoop(true)
+  t.strictSame(await tick(), ['bad: Kids keep crashing ()'])
+})
+
 test('health event: a first start is reported only if it is retried', async (t) => {
   const { server, state, setCrashLoop, tick } = createEmitter(t)
   server.state = 'starting'

@@ -20,6 +20,7 @@ export function emptyInputs(): { -readonly [Key in keyof AdminInputs]: AdminInpu
       canaryResponseTime: () => undefined,
     },
     currentOverload: () => undefined,
+    suggestedSlots: () => undefined,
     sampleLeaks: async () => [],
     readMemoryLimit: () => undefined,
     appMetrics: async () => '',

@@ -16,6 +16,7 @@ export function overloadStartLine(
   held: readonly OldConnection[],
   { overload: mode, isSingleByDefault }: Pick<Options, 'overload' | 'isSingleByDefault'>,
   holders?: SlotHolders,
+  slotsHint?: string,
 ): LogLine {
   const oldestConnections = held.map(({ kid, age, label }) => ({
     kid,
@@ -31,6 +32,7 @@ export function overloadStartLine(
     `overload begins: all kids are busy and ${consequence}${detail ?? ''}`,
     ...(holders === undefined ? [] : [describeHolders(holders)]),
     ...(isSingleByDefault ? [oneCopyHint] : []),
+    ...(slotsHint === undefined ? [] : [slotsHint]),
   ]
   const fields = { event: 'overload.started', oldest: oldestConnections } as const
   return ['warn', { ...fields, ...(holders && { clients: holders.clients }) }, parts.join('; ')]

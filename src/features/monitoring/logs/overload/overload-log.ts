@@ -3,11 +3,16 @@
 import { performance } from 'node:perf_hooks'
 import type { OldConnection, ReportedEffect } from '../../../../core/events.js'
 import { isOverloadedByWrites } from '../../../../core/listeners/newest-first.js'
-import { oldestConnections } from '../../../../core/listeners/overload.js'
+import { oldestConnections, totalOverloadMs } from '../../../../core/listeners/overload.js'
 import { escapeInvisibleCharacters } from '../../../../parent/kids/kid-output.js'
 import type { ParentFeature } from '../../../../parent/loop/features.js'
 import type { ParentView } from '../../../../parent/loop/parent-view.js'
 import type { LogLine } from '../../../../parent/reporting/log-lines.js'
+import {
+  createSlotsHint,
+  readPoolOccupancy,
+  suggestSlots,
+} from '../../../../parent/reporting/slots-advice.js'
 import type { ServerView } from '../../../../parent/server/server-view.js'
 import { withActivityLabels } from '../../../../parent/server/status.js'
 import { advanceEpisode, type OverloadEpisode } from './episode.js'
@@ -20,12 +25,7 @@ import {
   writeOverloadLine,
 } from './overload-lines.js'
 import { findSlotHolders, type SlotHolders } from './slot-holders.js'
-import {
-  areLoopsMostlyIdle,
-  type KidLoopSample,
-  type PoolLoopSample,
-  sampleIntervalMs,
-} from './slot-shortage.js'
+import { advanceSlotShortage, type KidLoopSample, type SlotShortage } from './slot-shortage.js'
 
 /** The most distinct request names to count. They are bounded because clients choose them. */
 const maxRequestNames = 1_000
@@ -36,7 +36,7 @@ export class OverloadLog implements ParentFeature {
   readonly #server: ServerView
   readonly #readWaitHistogram: () => number[]
   readonly #readBusyMs: (kid: number) => number | undefined
-  #loopSample: PoolLoopSample | undefined
+  #slotShortage: SlotShortage | undefined
   #episode: OverloadEpisode | undefined
   /** The counters at the start of the episode. */
   #baselineCounters = { shed: 0, gaveUp: 0, waits: [] as readonly number[] }
@@ -67,6 +67,13 @@ export class OverloadLog implements ParentFeature {
   /** The current episode if it has been logged, or else undefined. */
   get loggedEpisode(): OverloadEpisode | undefined {
     return this.#episode?.isLogged ? this.#episode : undefined
+  }
+
+  /** The advice for `slots`, while the kids of a logged overload have mostly idle event loops. */
+  get suggestedSlots(): number | undefined {
+    const { options, parent } = this.#server
+    if (this.loggedEpisode === undefined || !this.#slotShortage?.areLoopsIdle) return undefined
+    return parent && suggestSlots(options, readPoolOccupancy(parent))
   }
 
   onEvent(event: ReportedEffect): void {
@@ -136,11 +143,15 @@ export class OverloadLog implements ParentFeature {
           this.#oldestConnections,
           { overload: state.settings.overload, isSingleByDefault },
           holders,
+          createSlotsHint(this.#server.options, parent),
         ),
       )
       if (holders !== undefined) this.#slotHolders = 'logged'
     }
-    if (this.#isShortOfSlots(parent, now)) lines.push(slotShortageLine)
+    this.#sampleEventLoops(parent, now)
+    // The status can withdraw a provisional verdict, but the log cannot.
+    if (this.#slotShortage?.areLoopsIdle && !this.#slotShortage.isProvisional)
+      lines.push(slotShortageLine)
     for (const line of lines) {
       if (this.#episode === undefined || this.#loggedLines.has(line)) continue
       this.#loggedLines.add(line)
@@ -169,30 +180,28 @@ export class OverloadLog implements ParentFeature {
 
   /** A stop ends an overload between two ticks, so the last tick has not seen all of it. */
   #recordEnd(): void {
-    this.#loopSample = undefined
+    this.#slotShortage = undefined
     if (!this.#hasLoggedHolders) this.#slotHolders = undefined
     if (this.#episode === undefined) return
     const endedAt = this.#server.parent?.state.overload.lastSeenAt ?? 0
     this.#episode = { ...this.#episode, lastSeenAt: Math.max(this.#episode.lastSeenAt, endedAt) }
   }
 
-  /** Samples the event loops while the overload lasts. Returns whether they were mostly idle. */
-  #isShortOfSlots({ state }: ParentView, now: number): boolean {
+  /** Samples the event loops while the overload lasts. */
+  #sampleEventLoops({ state }: ParentView, now: number): void {
     const { settings, overload } = state
     // The event loop does not show the work of a program, and a blocking kid cannot use more slots.
-    if (this.#server.options.serves.kind === 'program' || settings.isSequential) return false
-    if (overload.reportedSince === undefined || this.#loggedLines.has(slotShortageLine))
-      return false
-    const earlier = this.#loopSample
-    if (earlier !== undefined && now - earlier.takenAt < sampleIntervalMs * settings.timeScale)
-      return false
+    if (this.#server.options.serves.kind === 'program' || settings.isSequential) return
+    if (overload.reportedSince === undefined) return
     const kids = new Map<number, KidLoopSample>()
     for (const { number, stage, canOvercommit, lastStatusAt } of state.kids.values()) {
       if (stage === 'up' && !canOvercommit)
         kids.set(number, { busyMs: this.#readBusyMs(number), lastStatusAt })
     }
-    this.#loopSample = { takenAt: now, kids }
-    return earlier !== undefined && areLoopsMostlyIdle(earlier, this.#loopSample)
+    // No client waits in an abrupt overload, so its whole duration counts.
+    const overloadMs = settings.overload === 'abrupt' ? now : totalOverloadMs(state, now)
+    const sample = { takenAt: now, overloadMs, kids }
+    this.#slotShortage = advanceSlotShortage(this.#slotShortage, sample, settings.timeScale)
   }
 
   #sampleActivity(parent: ParentView): void {

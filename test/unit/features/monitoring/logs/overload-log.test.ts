@@ -9,15 +9,21 @@ import {
 } from '../../../../../src/features/monitoring/logs/overload/overload-lines.js'
 import { OverloadLog } from '../../../../../src/features/monitoring/logs/overload/overload-log.js'
 import { Histogram } from '../../../../../src/features/monitoring/metrics/histogram.js'
+import type { Options } from '../../../../../src/options/registry.js'
 import { FakeClock } from '../../../../support/harness/fake-clock.js'
 import { ScriptedServer } from '../../scripted-server.js'
 
 const begins = 'warn: overload begins: all kids are busy and connections are waiting'
 const pool = { overload: 'graceful', isSingleByDefault: false } as const
 
-function setUp(t: Test, readBusyMs: () => number | undefined = () => undefined) {
+/** By default `slots` counts as set, so that the lines have no hint about it. */
+function setUp(
+  t: Test,
+  readBusyMs: () => number | undefined = () => undefined,
+  options: Partial<Options> = { given: ['slots'] },
+) {
   const clock = new FakeClock(t)
-  const server = new ScriptedServer()
+  const server = new ScriptedServer(options)
   const waits = new Histogram()
   const log = new OverloadLog(server.view, () => [...waits.counts], readBusyMs)
   const { state } = server.scenario
@@ -195,3 +201,31 @@ for (const [title, utilization, changes, expectedCount] of [
     )
   })
 }
+
+test('OverloadLog: suggests slots from the first line of an overload to its end', async (t) => {
+  const { server, log, begin, tickAfter, hold } = setUp(t, () => 0, {})
+  const answerAndTickAfter = (ms: number) => {
+    for (const kid of [1, 2]) server.setKid(kid, { lastStatusAt: performance.now() + 1 })
+    return tickAfter(ms)
+  }
+  hold(1, '')
+  hold(2, '')
+  begin()
+  t.strictSame([answerAndTickAfter(999), log.suggestedSlots], [[], undefined])
+  const [first, ...others] = answerAndTickAfter(1)
+  t.match(first, /^warn: overload begins: .*; by default, .* use --slots 100 \(slots: 100\)$/)
+  t.strictSame([others, log.suggestedSlots], [[], 100], 'a provisional verdict is not logged')
+  t.match(answerAndTickAfter(2_000), [/every slot is taken/])
+  log.onEvent({ type: 'overloadEnded', lasted: 3_000 })
+  t.equal(log.suggestedSlots, undefined)
+})
+
+test('OverloadLog: names slots in an abrupt overload, in which nobody waits', async (t) => {
+  const { server, state, begin, tickAfter } = setUp(t, () => 0)
+  state.settings = { ...state.settings, overload: 'abrupt' }
+  begin()
+  state.overload.beganAt = undefined
+  state.counters.shed++
+  for (const kid of [1, 2]) server.setKid(kid, { lastStatusAt: performance.now() + 1 })
+  t.match(tickAfter(3_000), [/overload begins/, /every slot is taken/])
+})
