@@ -29,9 +29,9 @@ export interface MetricsRegistry {
 
 /**
  * Publishes a registry's metrics on the parent's `/metrics` page, aggregated with those of all
- * other kids. A call without `kid` works at any time, and in a handler logs a warning if it cannot
- * publish. A call with `kid` belongs in `setup`, and rejects with Error if the server runs without
- * the `messages` option, or with ChannelError if the parent does not accept the metrics.
+ * other kids. Await it in `setup`, or omit `kid` to call it at any time. Rejects with Error if the
+ * server runs without the `messages` option, and with ChannelError if the parent does not accept
+ * the metrics; in a handler, a call without `kid` logs a warning instead.
  *
  * Further calls add their registries. If several have a metric of the same name, the newest registry
  * wins. Outside preforkd, a call without `kid` does nothing.
