@@ -25,7 +25,8 @@ const steps = {
 }
 
 /** The tests that read the .d.ts files, which take longer to build than everything else. */
-const testsOfTypes = /^test\/integration\/(docs\/api|package\/(package|types))\.long\.test\.ts$/
+const testsOfTypes =
+  /^test\/integration\/(docs\/api|package\/(package|types|option-types))\.long\.test\.ts$/
 
 /**
  * Tests import from src. Compiled, they can reach built files only by importing the package, by
