@@ -404,6 +404,8 @@ type Notification =
       candidate: ReleaseStats
       old: ReleaseStats
       countsConnections?: boolean
+      /** The old kid that was drained for the check: see moved-clients.ts. */
+      drainedKid?: KidNumber
       failingPath: string
       kid: KidNumber | undefined
       onRejection: RolloutStrategy['onRejection']

@@ -52,6 +52,8 @@ export type CoreSettings = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<
   mayHavePendingWork: boolean
   /** Whether the kids are preforkd's own, and run a handler. */
   runsHandler: boolean
+  /** Whether that handler serves raw TCP, so that the reload check may move its clients. */
+  runsTcpHandler: boolean
   /** Whether a failed first start is retried without limit. */
   retriesStart: boolean
   /** False with `listen: 'off'`. */

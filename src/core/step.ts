@@ -17,6 +17,8 @@ export interface Step {
   nextTurnAt: number
   /** The cached census. Cleared when a kid is added, changes stage or gets an order. */
   cachedSnapshot: PoolSnapshot | undefined
+  /** No kid is spawned in such a step, because only after it can the parent freeze the pool. */
+  hasRejectedRelease: boolean
 }
 
 /** Creates an empty step. */
@@ -27,6 +29,7 @@ export function newStep(state: State, now: number): Step {
     effects: [],
     nextTurnAt: Number.POSITIVE_INFINITY,
     cachedSnapshot: undefined,
+    hasRejectedRelease: false,
   }
 }
 

@@ -4,6 +4,7 @@ import type { Event } from '../events.js'
 import type { ListenerNumber } from '../id-types.js'
 import { type Kid, servesListener } from '../kids/kid-record.js'
 import { getKidState, isExiting } from '../kids/kid-states.js'
+import { findKidForMovedClients } from '../rollout/moved-clients.js'
 import { getKid, getListener, hasClosedListeners, type State } from '../state.js'
 import type { ListenerView } from '../state-view.js'
 import { isDueOrScheduleTurn, poolSnapshot, type Step } from '../step.js'
@@ -165,6 +166,8 @@ function shutDownListener(step: Step, listener: ListenerState): void {
 export function hasAvailableKid(step: Step, listener: ListenerNumber): boolean {
   const { idleCount, overcommittableCount } = poolSnapshot(step)
   if (idleCount + overcommittableCount === 0) return false
+  const onlyKid = findKidForMovedClients(step)
+  if (onlyKid !== undefined) return getKidState(onlyKid) === 'idle'
   if (!step.state.settings.appsCallListen && !step.state.hasUnits) return true
   return [...step.state.kids.values()].some((kid) => {
     const state = getKidState(kid)

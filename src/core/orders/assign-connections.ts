@@ -5,6 +5,7 @@ import { getKidState } from '../kids/kid-states.js'
 import { compareLoad } from '../kids/load-comparison.js'
 import { isNearConnectionLimit, remainingCapacity } from '../kids/recycling.js'
 import type { ListenerState } from '../listeners/listener-record.js'
+import { findKidForMovedClients } from '../rollout/moved-clients.js'
 import { canaryOrderPriority } from '../rollout/traffic-share.js'
 import type { State } from '../state.js'
 import { poolSnapshot, type Step } from '../step.js'
@@ -38,7 +39,8 @@ type Tier = (typeof tiers)[keyof typeof tiers]
  *
  * Kids that answered 0 in this attempt are skipped. If no kid is idle, kids that can overcommit get
  * one connection each, so a CPU-bound kid accepts no more than it finishes. A surplus kid is
- * ordered only if no other kid is available or about to answer.
+ * ordered only if no other kid is available or about to answer. While a reload check moves clients,
+ * only its new kid is ordered (moved-clients.ts).
  */
 export function assignConnections(
   step: Step,
@@ -54,7 +56,9 @@ export function assignConnections(
   if (state.mayHaveRotation) endRotationIfQuiet(step)
   let candidates: Kid[] = []
   let bestTier: Tier = tiers.surplus
+  const onlyKid = findKidForMovedClients(step)
   for (const kid of state.kids.values()) {
+    if (onlyKid !== undefined && kid !== onlyKid) continue
     const tier = tierOf(kid, now)
     if (tier > bestTier) continue
     if (listener.emptyAttempt === attempt && kid.emptyAttempt[number] === attempt) continue

@@ -6,6 +6,7 @@ import { markForReplacement } from '../kids/recycling.js'
 import { minSpawnBackoffMs } from '../kids/restart-budget.js'
 import { addKid } from '../kids/stages.js'
 import { addCanaryKid, needsCanaryKid, needsOldKid } from '../rollout/canary.js'
+import { isPoolHeldForMove } from '../rollout/moved-clients.js'
 import { drainOneReplacedKid, finishReloadIfDone } from '../rollout/rollout.js'
 import { mustDelaySpawn } from '../rollout/spawn-throttle.js'
 import { replacesInPlace } from '../rollout/strategies.js'
@@ -55,7 +56,7 @@ export function adjustPoolSize(
   const { state } = step
   if (!state.pool.hasEverBeenUp && !superviseFirstStart(step, backlogLengths)) return false
   reportIfAllKidsFinished(step)
-  if (spawnCanary(step)) return true
+  if (spawnCanary(step) || step.hasRejectedRelease || isPoolHeldForMove(state)) return true
   if (!isFrozen(state)) return sizeRunningPool(step, unservedCount)
   if (state.pool.thawsOnStart && state.rollout === undefined) spawnProbeKid(step, unservedCount)
   return false

@@ -6,9 +6,18 @@ import {
   orEarlierConnections,
   withConnectionCounts,
 } from './connection-evidence.js'
+import type { MoveCounts } from './moved-clients-verdict.js'
 import { type CanaryEvidence, emptyReleaseStats, type ReleaseStats } from './verdict.js'
 
 type Mutable<Type> = { -readonly [Key in keyof Type]: Type[Key] }
+
+/** The early drain of an old kid, whose clients then test the new release: see moved-clients.ts. */
+export interface ClientMove {
+  readonly kid: KidNumber
+  readonly at: number
+  /** The counts until then, which the verdict on the moved clients leaves out. */
+  readonly earlierCounts: Readonly<Record<'candidate' | 'old', MoveCounts>>
+}
 
 /** A release under test. Timestamps are on the parent's monotonic clock. */
 export interface Canary {
@@ -47,6 +56,8 @@ export interface Canary {
   needsMoreTraffic: boolean
   /** Whether the old kids were told to close idle connections, because no request came. */
   hasClosedIdleConnections: boolean
+  /** Set once an old kid was drained, because the new release had served nobody. */
+  move: ClientMove | undefined
   /** Whether a release that has not passed is refused. */
   isStrict: boolean
   /** An operator has promoted the canary. */
@@ -97,6 +108,7 @@ export function newCanary(durationMs: number, now: number, earlierOpenCount = 0)
     trafficShareBaseline: { candidate: 0, old: 0 },
     needsMoreTraffic: true,
     hasClosedIdleConnections: false,
+    move: undefined,
     isStrict: false,
     isPromoted: false,
     isBlockingNextChange: false,

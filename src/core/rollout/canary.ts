@@ -1,6 +1,6 @@
 /** Canary lifecycle: a reload tests its release on real traffic before the old kids are drained. */
 
-import type { Event, KidEnding } from '../events.js'
+import type { CanaryCheck, Event, KidEnding } from '../events.js'
 import { pingKid } from '../kids/blocked-kids.js'
 import { hasBeenUp } from '../kids/ending.js'
 import { countOpenConnections, isFull, type Kid } from '../kids/kid-record.js'
@@ -17,6 +17,7 @@ import { isDueOrScheduleTurn, type Step, scheduleTurn } from '../step.js'
 import { doesAppFork, isClusterWorker } from '../units/members.js'
 import { kidsOfNewGeneration } from './canary-kids.js'
 import { type Canary, collectEvidence, newCanary } from './canary-record.js'
+import { evaluateMove, findKidToMoveClientsFrom, tryMoveClients } from './moved-clients.js'
 import {
   adoptCanaryIntoPool,
   beginRollout,
@@ -35,26 +36,28 @@ import { replacesInPlace, rolloutStrategyOf } from './strategies.js'
 import { isServing, rebalanceKeepAliveClients, updateTrafficShare } from './traffic-share.js'
 import {
   assessRelease,
+  type CanaryDecision,
+  type CanaryFailure,
   countEndedRequests,
   defaultCheckDurationMs,
   judgeRelease,
   maxCheckDurationMs,
   maxLowTrafficCheckMs,
   minCrashesToFail,
+  noTrafficAfterMs,
   type VerdictInput,
 } from './verdict.js'
 
 /*
  * The default check is a short canary. Usually a canary is one extra kid next to the pool, and the
  * old generation is still the current one: its settings apply, and kids that exit are replaced from
- * it. If the canary passes, the actual reload begins. If it fails, there is nothing to restore.
+ * it. If the canary passes, the actual reload begins. If it fails, there is nothing to restore,
+ * except for the one kid that moved-clients.ts may have drained.
  *
  * With the other strategies the two releases must not run side by side, so the reload begins
  * immediately and the canary only delays its completion.
  */
 
-/** A server counts as having no traffic if its last request is this old. */
-const noTrafficAfterMs = 2_000
 /**
  * Once traffic has gone on during a check, a shorter pause does not end it without any evidence.
  */
@@ -71,10 +74,12 @@ export function onReload(
   abortCanary(step, 'another reload has begun')
   const requestedMs = check?.durationMs ?? 0
   const durationMs = rolloutStrategyOf(settings).runsCanaryBesideOldKids ? requestedMs : 0
-  const skipReason =
-    check === undefined ? 'notRequested' : reasonToSkipCheck(step, settings, durationMs)
   // Kids that are replaced in place have exited before the check, so nothing could be kept.
   const isStrict = check?.isStrict === true && !replacesInPlace(settings) && !drainsFirst
+  const skipReason =
+    check === undefined
+      ? 'notRequested'
+      : reasonToSkipCheck(step, settings, { durationMs, isStrict })
   if (skipReason === undefined) {
     const canary = newCanary(durationMs, now, countBaselineConnections(state, settings))
     beginRollout(step, settings, { ...canary, isStrict }, drainsFirst)
@@ -100,7 +105,7 @@ function countBaselineConnections({ kids }: State, settings: CoreSettings): numb
 function reasonToSkipCheck(
   { state, now }: Step,
   settings: CoreSettings,
-  durationMs: number,
+  { durationMs, isStrict }: CanaryCheck,
 ): CheckSkipReason | undefined {
   const { rollout } = state
   if (state.phase !== 'running' || !state.pool.hasEverBeenUp) return 'noOldKids'
@@ -114,7 +119,8 @@ function reasonToSkipCheck(
   const hasKidUp = [...state.kids.values()].some(({ stage }) => stage === 'up')
   if (!hasKidUp && (state.kids.size === 0 || !isBetweenRecycledKids(state))) return 'noOldKids'
   const hasTraffic = now < state.traffic.lastAt + noTrafficAfterMs || mayHaveBacklog(state)
-  return hasTraffic ? undefined : 'noTraffic'
+  const canMoveClients = !isStrict && findKidToMoveClientsFrom(state, settings) !== undefined
+  return hasTraffic || canMoveClients ? undefined : 'noTraffic'
 }
 
 /** Whether a side-by-side canary needs a kid spawned now. */
@@ -243,7 +249,7 @@ export function evaluateCanary(step: Step, backlogLengths: readonly number[]): v
   const { state, now } = step
   const { rollout } = state
   if (rollout?.canary === undefined) return
-  const { canary, generation } = rollout
+  const { canary } = rollout
   const kids = kidsOfNewGeneration(state)
   // Let a default check finish: it is bounded, unless its kid is blocked.
   if (canary.isBlockingNextChange && (canary.durationMs > 0 || kids.some(isBlocked))) {
@@ -256,40 +262,37 @@ export function evaluateCanary(step: Step, backlogLengths: readonly number[]): v
   // After a crash, another new kid that is already serving counts as the second attempt.
   if (kids.some(isServing)) canary.currentAttempt ??= newCanaryAttempt(canary, now)
   updateTrafficShare(step, canary)
-  const verdict = judgeRelease(collectVerdictInput(step, canary, kids, canary.upAt))
-  if (verdict !== 'wait' && verdict !== 'deploy') {
-    const { failingPath, kidToBlame } = canary
-    const { candidate, old, countsConnections } = collectEvidence(canary)
-    drainCanaryKids(step, rollout, 'its release has failed')
-    step.effects.push({
-      type: 'canaryFailed',
-      generation,
-      failure: verdict,
-      candidate,
-      old,
-      ...(countsConnections && { countsConnections }),
-      failingPath,
-      kid: kidToBlame,
-      onRejection: rolloutStrategyOf(rollout.settings).onRejection,
-    })
-  } else if (
-    canary.isPromoted ||
-    (verdict === 'deploy' && areCanaryKidsResponsive(step, canary, kids))
-  ) {
+  const verdict =
+    canary.move === undefined
+      ? evaluateTraffic(step, canary, kids, canary.upAt)
+      : evaluateMove(step, canary, canary.move)
+  if (verdict !== 'wait' && verdict !== 'deploy') rejectCanary(step, rollout, canary, verdict)
+  else if (canary.isPromoted) concludeCanary(step, rollout, canary)
+  else if (verdict === 'wait') canary.pingedAt = undefined
+  else if (areCanaryKidsResponsive(step, canary, kids) && !tryMoveClients(step, rollout, canary))
     concludeCanary(step, rollout, canary)
-  } else if (verdict === 'wait') {
-    canary.pingedAt = undefined
-    const attemptUpAt = canary.currentAttempt?.upAt ?? 0
-    for (const wakeAt of [
-      canary.upAt + canary.durationMs,
-      canary.upAt + Math.max(canary.durationMs, maxCheckDurationMs),
-      attemptUpAt + defaultCheckDurationMs,
-      attemptUpAt + maxLowTrafficCheckMs,
-      noTrafficDeadline(state, canary),
-    ]) {
-      if (wakeAt > now) scheduleTurn(step, wakeAt)
-    }
+}
+
+/** Computes the verdict on the usual traffic, and schedules a turn for when time may change it. */
+function evaluateTraffic(
+  step: Step,
+  canary: Canary,
+  kids: readonly Kid[],
+  upAt: number,
+): CanaryDecision {
+  const verdict = judgeRelease(collectVerdictInput(step, canary, kids, upAt))
+  if (verdict !== 'wait') return verdict
+  const attemptUpAt = canary.currentAttempt?.upAt ?? 0
+  for (const wakeAt of [
+    upAt + canary.durationMs,
+    upAt + Math.max(canary.durationMs, maxCheckDurationMs),
+    attemptUpAt + defaultCheckDurationMs,
+    attemptUpAt + maxLowTrafficCheckMs,
+    noTrafficDeadline(step.state, canary),
+  ]) {
+    if (wakeAt > step.now) scheduleTurn(step, wakeAt)
   }
+  return verdict
 }
 
 /** When the server counts as having no traffic, unless another request comes. */
@@ -354,6 +357,29 @@ function areCanaryKidsResponsive(step: Step, canary: Canary, kids: readonly Kid[
   })
   for (const kid of silentKids) pingKid(step, kid)
   return silentKids.length === 0 && !kids.some(isCrashing)
+}
+
+/** Ends a check that has failed. */
+function rejectCanary(step: Step, rollout: Rollout, canary: Canary, failure: CanaryFailure): void {
+  const { failingPath, kidToBlame, move } = canary
+  const { candidate, old, countsConnections } = collectEvidence(canary)
+  drainCanaryKids(step, rollout, 'its release has failed')
+  step.hasRejectedRelease = true
+  step.effects.push(
+    {
+      type: 'canaryFailed',
+      generation: rollout.generation,
+      failure,
+      candidate,
+      old,
+      ...(countsConnections && { countsConnections }),
+      ...(move && { drainedKid: move.kid }),
+      failingPath,
+      kid: kidToBlame,
+      onRejection: rolloutStrategyOf(rollout.settings).onRejection,
+    },
+    { type: 'again' },
+  )
 }
 
 /** Ends a check that has not failed. */

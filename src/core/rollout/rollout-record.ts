@@ -43,6 +43,8 @@ export interface Rollout {
   /** The check on real traffic. Undefined if the rollout has none, and after its verdict. */
   canary: Canary | undefined
   checkResult: CheckResult
+  /** The check has drained an old kid ahead of its successor, so that successor drains none. */
+  hasVacancy: boolean
   /** How many new kids may be starting at once. */
   maxStartingKids: number
   /** Consecutive new kids that failed to start. */
@@ -68,6 +70,7 @@ export function newRollout(
     settings: plan.drainsFirst ? { ...plan.settings, reloadStep: 0 } : plan.settings,
     configuredReloadStep: plan.settings.reloadStep,
     phase: 'starting',
+    hasVacancy: false,
     maxStartingKids: 1,
     startFailures: 0,
     switchoverAt: undefined,

@@ -80,7 +80,7 @@ function makeGenerationCurrent(step: Step, rollout: Rollout): void {
   const { state, now } = step
   const { generation, settings } = rollout
   const poolKids = [...state.kids.values()].filter((kid) => !kid.isCanary && !isClusterWorker(kid))
-  const oldKidCount = poolKids.filter((kid) => !isExiting(kid)).length
+  const oldKidCount = poolKids.filter((kid) => !isExiting(kid)).length + Number(rollout.hasVacancy)
   // Start at least one kid, even in an on-demand pool, to prove that the new handler loads.
   state.pool.initialKidsLeft = Math.min(
     settings.maxKids,
@@ -170,6 +170,8 @@ export function onSuccessorUp(step: Step, successor: Kid): void {
   }
   if (successor.replaceReason === '') {
     if (successor.unit !== undefined) drainAllReplacedKids(step)
+    else if (successor.generation === rollout?.generation && rollout.hasVacancy)
+      rollout.hasVacancy = false
     // With in-place replacement, the old kid has already exited.
     else if (!replacesInPlace(step.state.settings)) {
       drainOneReplacedKid(step)

@@ -77,7 +77,7 @@ export interface VerdictInput extends CanaryEvidence {
 }
 
 export type CanaryFailure = 'crashes' | 'failures' | 'errorRate'
-type CanaryDecision = 'wait' | 'deploy' | CanaryFailure
+export type CanaryDecision = 'wait' | 'deploy' | CanaryFailure
 
 /** What a finished check knows about a release that is deployed. Only `passed` vouches for it. */
 export type ReleaseAssessment =
@@ -91,6 +91,8 @@ export type ReleaseAssessment =
   | 'noBaseline' // requests went wrong, and the old release has answered none to compare with
   | 'worseThanOld' // but not clearly enough to reject it
 
+/** A server counts as having no traffic if its last request is this old. */
+export const noTrafficAfterMs = 2_000
 /** An attempt may end after this time, or after this many good responses. */
 export const defaultCheckDurationMs = 3_000
 const goodResponsesToEnd = 20
@@ -107,12 +109,12 @@ export const minStalledMs = 16_000
 /** It takes this many good responses to pass, and this many failed requests to fail. */
 export const minRequestsToJudge = 10
 /** Enough at the end of a check, if the new release has done nothing but fail. */
-const minErrorsWithoutSuccess = 5
+export const minErrorsWithoutSuccess = 5
 const minErrorsIfOldAlsoFails = 50
 /** One crash may be bad luck; a second one confirms it. */
 export const minCrashesToFail = 2
 /** Failure rates that differ by less count as the same. That includes none and all. */
-const failureRateMargin = 0.1
+export const failureRateMargin = 0.1
 /** The old release counts as healthy below this failure rate. */
 const maxHealthyFailureRate = 0.01
 const maxPValue = 1e-3

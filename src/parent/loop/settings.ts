@@ -47,6 +47,7 @@ export function buildCoreSettings(
     startsFirstKidAlone,
     mayHavePendingWork: isApp || runsHandler,
     runsHandler,
+    runsTcpHandler: options.serves.kind === 'handler' && options.serves.protocol === 'tcp',
     retriesStart: options.retryStart === 'on',
     hasClients: hasClients(options),
     isScheduled: options.schedule !== undefined,

@@ -95,6 +95,8 @@ export function describeCheck(check: CheckResult, whyNotRequested = ''): CheckRe
       : `connections: ${candidate.requests}`
   const goodName = countsConnections ? 'good connection' : 'good response'
   const good = pluralize(candidate.succeeded, goodName)
+  const isOnlyOpen = countsConnections && candidate.unfinished === candidate.requests
+  const noneGood = isOnlyOpen ? 'no connection has ended yet' : `no ${goodName}`
   const guard =
     guardReason === undefined
       ? ''
@@ -112,7 +114,7 @@ export function describeCheck(check: CheckResult, whyNotRequested = ''): CheckRe
     tooFewGood: `only ${good}, and it takes ${minRequestsToJudge} to pass; ${counts}`,
     mostlyNotGood:
       candidate.succeeded === 0
-        ? `no ${goodName}; ${counts}`
+        ? `${noneGood}; ${counts}`
         : `only ${good}, and it takes more than half to pass; ${counts}`,
     noBaseline: `the old release answered no request to compare with; ${counts}`,
     worseThanOld: `the check could not tell whether its code is at fault; ${guard}${counts}`,
@@ -165,23 +167,26 @@ export function describeCanaryFailure(
   crashedKid: ExitedKid | undefined,
   lastError: string | undefined,
 ): string {
-  const { failure, candidate, old, failingPath } = effect
+  const { failure, candidate, old, failingPath, drainedKid } = effect
+  const move =
+    drainedKid === undefined ? '' : `; kid ${drainedKid} was drained to make its clients reconnect`
   const error = lastError === undefined ? '' : `; last error: ${lastError}`
   if (failure === 'crashes') {
-    const counts = `${candidate.crashes} new kids crashed or hung under traffic (old release: ${old.crashes})`
-    return `${counts}${crashedKid === undefined ? '' : `; ${describeCrash(crashedKid)}`}${error}`
+    const counts = `${pluralize(candidate.crashes, 'new kid')} crashed or hung under traffic (old release: ${old.crashes})`
+    return `${counts}${crashedKid === undefined ? '' : `; ${describeCrash(crashedKid)}`}${move}${error}`
   }
-  return `${describeCounts(effect)}${failingPath === '' ? '' : `, such as ${failingPath}`}${error}`
+  return `${describeCounts(effect)}${failingPath === '' ? '' : `, such as ${failingPath}`}${move}${error}`
 }
 
 /** What the user can do about a rejected release that is in fact good. */
 export function describeWayToDeploy(
-  { failure, candidate }: ReportedEffectOf<'canaryFailed'>,
+  { failure, candidate, drainedKid }: ReportedEffectOf<'canaryFailed'>,
   { serves }: Pick<Options, 'serves'>,
 ): string {
   const force = 'to deploy it anyway, use preforkd reload --force'
-  if (failure !== 'failures' || candidate.timedOut + candidate.overdue <= candidate.failed)
-    return force
+  const mayBeCold =
+    drainedKid !== undefined || candidate.timedOut + candidate.overdue > candidate.failed
+  if (failure !== 'failures' || !mayBeCold) return force
   const remedy =
     serves.kind !== 'app'
       ? 'do that in its setup function'

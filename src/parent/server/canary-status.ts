@@ -26,6 +26,11 @@ export interface CanaryStatus {
    * When its first kid came up, as Unix time in milliseconds; undefined while that kid is starting.
    */
   readonly since: number | undefined
+  /**
+   * When an old kid was drained so that its clients reconnect to the new release, as Unix time in
+   * milliseconds. The check has then begun anew.
+   */
+  readonly movedClientsAt?: number
   /** The release under test. */
   readonly new: ComparedRelease
   /** The release that it would replace. */
@@ -47,6 +52,7 @@ export function getCanaryStatus({ rollout }: State, epoch: number): CanaryStatus
   return {
     durationMs: canary.durationMs,
     since: canary.upAt === undefined ? undefined : Math.round(epoch + canary.upAt),
+    ...(canary.move && { movedClientsAt: Math.round(epoch + canary.move.at) }),
     new: summarize(rollout.generation, candidate),
     old: summarize(rollout.previousGeneration.generation, old),
   }

@@ -257,6 +257,7 @@ export function stepViolations(
   if (event.type === 'turn')
     violations.push(...turnViolations(before, event.backlogLengths, now, effects, after))
   if (event.type === 'turn') violations.push(...retirementViolations(before, effects, after))
+  violations.push(...movedClientsViolations(before, effects, after))
   violations.push(...recyclingViolations(before, effects, after))
   violations.push(...keepAliveViolations(before, event, now, effects, after))
   if (event.type === 'status') violations.push(...statusViolations(before, event, effects, after))
@@ -277,6 +278,25 @@ function retirementViolations(before: State, effects: readonly Effect[], after: 
     const clientCount = held + detached + (isDrained ? parked : waiting) + (order?.count ?? 0)
     return clientCount > 0 || hasSessions ? [`kid ${effect.kid} is retired with clients`] : []
   })
+}
+
+/** Checks that a check which moves clients keeps the old release, and adds no new code to it. */
+function movedClientsViolations(before: State, effects: readonly Effect[], after: State): string[] {
+  const violations: string[] = []
+  const [earlierMove, move] = [before, after].map(({ rollout }) => rollout?.canary?.move)
+  const isRejected = effects.some(({ type }) => type === 'canaryFailed')
+  if (move === undefined && !isRejected) return violations
+  const oldKids = [...after.kids.values()].filter((kid) => isPoolMember(kid) && kid.stage === 'up')
+  const hasPoolSpawn = effects.some(
+    (effect) => effect.type === 'spawn' && !after.kids.get(effect.kid)?.isCanary,
+  )
+  if (hasPoolSpawn && (isRejected || oldKids.length > 0))
+    violations.push('no kid joins the pool before it can be frozen')
+  if (move !== undefined && earlierMove === undefined && oldKids.length === 0)
+    violations.push('a check never drains the last old kid')
+  if (move !== undefined && earlierMove !== undefined && move.kid !== earlierMove.kid)
+    violations.push('a check drains only one kid')
+  return violations
 }
 
 /** Checks that two releases never serve at the same time (`reloadStep: 'all'`). */
@@ -400,8 +420,12 @@ function turnViolations(
       needsBacklogLength(before, number, now) &&
       now >= previousListener.backoffUntil
     const isBackingOff = listener.retryAt > now && listener.retryAt !== never
+    const awaitsNewKid = [...after.kids.values()].some(
+      (kid) => kid.isCanary && kid.order !== undefined && after.rollout?.canary?.move !== undefined,
+    )
     if (
       hasWaiting &&
+      !awaitsNewKid &&
       wasPolled &&
       listener.open &&
       idleCount > 0 &&

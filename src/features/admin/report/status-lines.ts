@@ -109,11 +109,15 @@ function releaseLines({ release, canary, now }: ShownReport): StatusLine[] {
 
 /** One line with the generation under test and its remaining time. */
 export function formatCanaryHeadline(canary: CanaryReport, now: number): string {
-  const { since, durationMs } = canary
+  const { since, durationMs, movedClientsAt } = canary
   const subject = `generation ${canary.new.generation}`
   if (since === undefined) return `${subject} is starting`
+  const formatAge = (beganAt: number, maxMs: number) =>
+    `${formatDuration(now - beganAt, 'short')} of at most ${formatDuration(maxMs, 'short')}`
+  if (movedClientsAt !== undefined)
+    return `${subject} is being checked on the clients of a drained kid, for ${formatAge(movedClientsAt, maxCheckDurationMs)}`
   if (durationMs === 0 || now > since + durationMs) {
-    const age = `${formatDuration(now - since, 'short')} of at most ${formatDuration(Math.max(durationMs, maxCheckDurationMs), 'short')}`
+    const age = formatAge(since, Math.max(durationMs, maxCheckDurationMs))
     return `${subject} is being checked on real traffic, for ${age}`
   }
   return `${subject} has run for ${formatDuration(now - since, 'short')}, ${formatDuration(since + durationMs - now, 'short')} left`

@@ -193,6 +193,10 @@ test('canary report: the headline shows the stage, and the table compares the tw
     formatCanaryHeadline(canaryReport({ durationMs: 0 }), now),
     /is being checked on real traffic, for 10s of at most 30s$/,
   )
+  t.match(
+    formatCanaryHeadline(canaryReport({ movedClientsAt: now - 2_000 }), now),
+    /is being checked on the clients of a drained kid, for 2s of at most 30s$/,
+  )
   t.strictSame(formatComparisonTable(canaryReport()), [
     '     gen  kids  requests  errors  crashes   p50    p99  mem/kid',
     'new    2     1         8     13%        0  3 ms  40 ms      50M',

@@ -100,6 +100,16 @@ test('canary status: compares both releases, and has a start time once its kid i
   t.has(getCanaryStatus(state, 1_000), { since: 1_020, old: { generation: 1 } })
 })
 
+test('describeCheck: connections that are all still open are no pass, and not called bad', async (t) => {
+  const candidate = { ...emptyReleaseStats, requests: 5, unfinished: 5 }
+  const evidence = { candidate, old: emptyReleaseStats, countsResponses: false }
+  t.strictSame(describeCheck({ ...evidence, countsConnections: true }), {
+    verdict: 'not checked',
+    detail:
+      'no connection has ended yet; 0 of 5 connections failed, 5 still open (old release: 0 of 0)',
+  })
+})
+
 test('canary log lines: distinguish the default check, a canary and a promotion', async (t) => {
   const upText = (durationMs: number) =>
     canaryUpLogLine({ type: 'canaryUp', generation: 2, kid: 5, durationMs })[2]

@@ -101,6 +101,8 @@ export class ConnectionCanarySampler implements ParentFeature {
     }
     const { generation, lastRecords, totals, baselineFailureRate } = sampling
     for (const { kid, record, isNew } of this.#readAllKids(generation)) {
+      // Its connections end because it drains, which says nothing about the old release.
+      if (kid === parent.state.rollout.canary.move?.kid) continue
       const release = isNew ? 'candidate' : 'old'
       totals[release] = addConnectionCounts(totals[release], record, lastRecords.get(kid))
       lastRecords.set(kid, record)
