@@ -89,7 +89,7 @@ testScripts({
     `
       ${longCanary}; kid1 recycleRequested; turn: spawn kid3; kid3 dies: gone kid3;
       kid2 dies: gone kid2; turn: spawn kid4; kid4 dies: gone kid4;
-      turn: canaryFailed kid4, spawn kid5`,
+      turn: canaryFailed kid4; turn: spawn kid5`,
   ],
 })
 
