@@ -52,7 +52,9 @@ export type CoreSettings = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<
   mayHavePendingWork: boolean
   /** Whether the kids are preforkd's own, and run a handler. */
   runsHandler: boolean
-  /** Whether they run an app. */
+  /** Whether that handler serves raw TCP, so that the reload check may move its clients. */
+  runsTcpHandler: boolean
+  /** Whether the kids run an app. */
   runsApp: boolean
   /** Whether a failed first start is retried without limit. */
   retriesStart: boolean

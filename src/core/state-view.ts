@@ -50,7 +50,10 @@ export interface StateView
   readonly predrain: DeepReadonly<State['predrain']>
   readonly numbers: ReadonlyPick<State['numbers'], 'nextKid'>
   readonly generations: ReadonlyPick<State['generations'], 'current' | 'last' | 'forking'>
-  readonly overload: ReadonlyPick<State['overload'], 'beganAt' | 'reportedSince' | 'lastSeenAt'>
+  readonly overload: ReadonlyPick<
+    State['overload'],
+    'beganAt' | 'reportedSince' | 'lastSeenAt' | 'total'
+  >
   readonly pool: ReadonlyPick<
     State['pool'],
     | 'hasEverBeenUp'
