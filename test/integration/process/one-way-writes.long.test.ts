@@ -13,6 +13,7 @@ import { type CliRun, startServer } from '../../support/harness/run.js'
 const [brokerPort, otherPort] = [8883, 5170]
 const warning = /^the app has unfinished background work/
 const stillWaits = /^the drain still waits.*a publish.*gets no response.*SIGTERM listener/
+const servesMeanwhile = /^kid 1 waits for a response from/
 const drains = {
   stop: { flags: [], signal: 'SIGTERM', end: /^stopped/ },
   reload: { flags: [], signal: 'SIGHUP', end: /^has exited/ },
@@ -80,7 +81,7 @@ test('one-way writes', { skip: !hasFacility('tcpInfo') && 'needs TCP_INFO' }, as
   ] as const)
     void t.test(`${drain}: waits for ${title}, and says why`, async (t) => {
       const { run, peer, finish } = await serveAndDrain(t, drain, port, work)
-      await run.logged(stillWaits)
+      await run.logged(drain === 'single reload' ? servesMeanwhile : stillWaits)
       peer.write('result')
       await finish()
       t.strictSame([run.lines(/^is done/).length, run.lines(warning)], [1, []])
@@ -132,7 +133,7 @@ test('one-way writes', { skip: !hasFacility('tcpInfo') && 'needs TCP_INFO' }, as
   void t.test('single reload: waits until a large publish has been sent', async (t) => {
     const work = 'peer.write(Buffer.alloc(2e7), done)'
     const { run, peer, finish } = await serveAndDrain(t, 'single reload', brokerPort, work)
-    await run.logged(stillWaits)
+    await run.logged(servesMeanwhile)
     await Promise.all([once(peer.resume(), 'end'), finish()])
     t.equal(peer.bytesRead, 2e7)
   })

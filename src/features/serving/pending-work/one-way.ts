@@ -10,12 +10,20 @@ export interface UnansweredWrite {
   /** It is still writable, has no reader and has received nothing, like that of a log shipper. */
   readonly isWriteOnly: boolean
   readonly msSinceSent: number
+  /** If nothing has been received, since the connection was opened. */
+  readonly msSinceReceived: number
   readonly hasUnsentOutput: boolean
 }
 
 /** Whether a longer timeout is unlikely to bring a response. */
 export function mayBeOneWay({ isWriteOnly, remotePort }: UnansweredWrite): boolean {
   return isWriteOnly || brokerPorts.has(remotePort)
+}
+
+/** A broker that answers, as in a series of calls, is waited for like any other server. */
+export function mayNeverEnd(write: UnansweredWrite): boolean {
+  const isSilent = write.isWriteOnly || write.msSinceReceived >= minSilenceMs
+  return mayBeOneWay(write) && isSilent && !write.hasUnsentOutput
 }
 
 /**

@@ -7,7 +7,7 @@ import type { PendingItem } from '../../../kid/lifecycle/drain-rules/pending-ite
 import { formatHostPort } from '../../../system/sockets/client-name.js'
 import { hasUnsentOutput, readTcpActivity } from '../../../system/tcp-info.js'
 import type { Handles } from './handles.js'
-import { canStopWaiting, mayBeOneWay, type UnansweredWrite } from './one-way.js'
+import { canStopWaiting, mayBeOneWay, mayNeverEnd, type UnansweredWrite } from './one-way.js'
 import { OutboundRequests } from './requests.js'
 import { isWriteOnly, OutboundSockets } from './sockets.js'
 import { StartupOperations, type Traffic } from './startup-operations.js'
@@ -148,8 +148,10 @@ function describeAwaitedResponse(
   { key, peer, write, isLoop = false }: Connection,
   scope: PendingWorkScope,
 ): PendingItem {
+  // Each request of a loop may have a new connection.
+  if (isLoop) return { ...describeResponse(peer), id: `loop ${peer}`, mayNeverEnd: true }
   const response = { ...describeResponse(peer), id: key }
-  if (write === undefined) return { ...response, mayNeverEnd: isLoop }
+  if (write === undefined) return response
   const { includesBackground, oneWayDeadline = Infinity } = scope
   // After the signal, the write may be a listener's last flush.
   const isOver = !includesBackground && performance.now() >= oneWayDeadline
@@ -157,7 +159,8 @@ function describeAwaitedResponse(
     ...response,
     unansweredMs: write.msSinceSent,
     mayBeOneWay: mayBeOneWay(write),
-    mayNeverEnd: mayBeOneWay(write) && !write.hasUnsentOutput,
+    mayNeverEnd: mayNeverEnd(write),
+    mayBeCall: !write.isWriteOnly,
     isDueAfterDeadline: isOver && canStopWaiting(write),
   }
 }
@@ -177,8 +180,14 @@ function readUnansweredWrite(
 ): UnansweredWrite | undefined {
   const activity = readTcpActivity(fd)
   if (activity === undefined || !isAwaitingResponse(activity)) return undefined
-  const { msSinceSent } = activity
-  return { remotePort, isWriteOnly, msSinceSent, hasUnsentOutput: hasUnsentOutput(fd) }
+  const { msSinceSent, msSinceReceived } = activity
+  return {
+    remotePort,
+    isWriteOnly,
+    msSinceSent,
+    msSinceReceived,
+    hasUnsentOutput: hasUnsentOutput(fd),
+  }
 }
 
 function readTcpTraffic(fd: number): Traffic | undefined {

@@ -2,7 +2,7 @@
 
 import { backgroundGraceMs, isPast } from './deadlines.js'
 import type { ConnectionFacts } from './facts.js'
-import { identityOf, isAwaitedWork, isRequestWork, type PendingItem } from './pending-items.js'
+import { identityOf, type PendingItem } from './pending-items.js'
 import { type DrainState, isBlockingClients, type Predrain } from './state.js'
 import type { Drain } from './types.js'
 
@@ -19,20 +19,26 @@ export function isGivenUp({ state, facts, now }: Drain, connection: ConnectionFa
   return latestStream === undefined || latestStream === connections.get(connection)
 }
 
-/** Gives work that may never end only the time of a timer. Returns `work` with that applied. */
+/**
+ * Gives work that may never end only the time of a timer, but at least 3 s of its own: the last
+ * step of a long job may be to publish its result. Returns `work` with that applied.
+ */
 export function limitEndlessWork(
   drain: Drain,
   work: readonly PendingItem[],
 ): readonly PendingItem[] {
   const { state, now } = drain
-  if (!isBlockingClients(state) || !isPast(drain, 'work')) return work
+  if (!isBlockingClients(state)) return work
   const overdue = new Set(findExpiredPredrain(state, now)?.work.map(identityOf))
-  const mayNeverEnd = (item: PendingItem) => item.mayNeverEnd || overdue.has(identityOf(item))
-  // A job's last step may be to publish its result.
-  if (work.some((each) => isAwaitedWork(each) && isRequestWork(each) && !mayNeverEnd(each)))
-    state.lastLongWorkAt = now
-  if (now < state.lastLongWorkAt + backgroundGraceMs) return work
-  return work.map((each) => (mayNeverEnd(each) ? { ...each, isDueAfterDeadline: true } : each))
+  const endless = work.filter((each) => each.mayNeverEnd || overdue.has(identityOf(each)))
+  const earlier = state.endlessWorkSince
+  state.endlessWorkSince = new Map(
+    endless.map(identityOf).map((id) => [id, earlier.get(id) ?? now]),
+  )
+  if (!isPast(drain, 'work')) return work
+  const isOver = (item: PendingItem) =>
+    now >= (state.endlessWorkSince.get(identityOf(item)) ?? Infinity) + backgroundGraceMs
+  return work.map((each) => (isOver(each) ? { ...each, isDueAfterDeadline: true } : each))
 }
 
 function findExpiredPredrain({ predrain }: DrainState, now: number): Predrain | undefined {

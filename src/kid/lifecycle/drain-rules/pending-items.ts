@@ -10,6 +10,8 @@ export interface PendingItem {
   readonly id?: unknown
   /** It is a write that gets no response, or the next request of a loop from the startup. */
   readonly mayNeverEnd?: boolean
+  /** That write may also be a slow call over a broker, because the app reads its connection. */
+  readonly mayBeCall?: boolean
   /** It cannot finish in time, so it is logged but not waited for. */
   readonly isDueAfterDeadline?: boolean
   /** It belongs to no request. It keeps no stream open, and its end is no reason for a warning. */

@@ -113,7 +113,16 @@ function forgetEndedWork(drain: Drain, predrain: Predrain): void {
 }
 
 function listWork({ facts }: Drain, { scope }: Predrain): PendingItem[] {
-  return facts.peekWork(scope).filter((each) => isAwaitedWork(each) && !each.mayNeverEnd)
+  // The result of a call may be for a client that the drain would disconnect.
+  const hasStreams = () =>
+    facts.connections.some(
+      (each) => each.isOpen && (each.isRaw || each.isStream || each.isSessionStream),
+    )
+  return facts
+    .peekWork(scope)
+    .filter(
+      (each) => isAwaitedWork(each) && (!each.mayNeverEnd || (each.mayBeCall && hasStreams())),
+    )
 }
 
 /**

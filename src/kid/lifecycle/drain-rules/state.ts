@@ -110,8 +110,8 @@ export function newDrainState(settings: KidSettings) {
     work: [] as readonly PendingItem[],
     /** Whether that work may have a result for an event stream of a signalled app. */
     hasStreamWork: true,
-    /** When work that will end was last seen after the deadline `work`. Owned by outage.ts. */
-    lastLongWorkAt: -never,
+    /** Since when each piece of work that may never end has been pending. Owned by outage.ts. */
+    endlessWorkSince: new Map<unknown, number>(),
 
     // The current step.
     stepStartedAt: 0,

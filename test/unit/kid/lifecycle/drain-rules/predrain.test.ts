@@ -49,6 +49,7 @@ const rows: [title: string, scene: Scene, expected: Expected][] = [
   ['two slow requests beside an answered one are no hang', having(request(-1_500, 9_000), request(-400, 9_000), answered, request(3_000, 3_100)), { serves: 9, pauses: 0 }],
   ['many stalled requests are a hang, although one was answered', having(...[5, 4, 3, 2, 1].map((age) => request(-1_000 * age, 9_000)), answered, request(500)), { serves: 0.5, pauses: 8.5, refused: [6] }],
   ['work that may never end gets 3 s', { work: workUntil(Infinity, { mayNeverEnd: true }) }, { serves: 0, pauses: 3, warns: true }],
+  ['a call over a broker is awaited if a stream may need its result', { ...having({ kind: 'events' }), work: workUntil(10_000, { mayNeverEnd: true, mayBeCall: true }) }, { serves: 10, pauses: 0, closed: [0] }],
   ['work that has outlasted the wait gets 3 s more', { work: workUntil(Infinity) }, { serves: 30, pauses: 3, warns: true }],
   ['a job keeps its time in a forced drain', { work: workUntil(12_000), forcedAt: 1_000 }, { serves: 1, pauses: 11 }],
   ["a long job's last write gets 3 s of its own", { work: (now, scope) => workUntil(12_000, now < 10_000 ? {} : { mayNeverEnd: true })(now, scope), forcedAt: 1_000 }, { serves: 1, pauses: 11 }],
