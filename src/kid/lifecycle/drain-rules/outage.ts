@@ -3,7 +3,7 @@
 import { backgroundGraceMs, isPast } from './deadlines.js'
 import type { ConnectionFacts } from './facts.js'
 import { identityOf, type PendingItem } from './pending-items.js'
-import { type DrainState, isBlockingClients, type Predrain } from './state.js'
+import { type DrainState, hasReached, isBlockingClients, type Predrain } from './state.js'
 import type { Drain } from './types.js'
 
 /**
@@ -41,6 +41,9 @@ export function limitEndlessWork(
   return work.map((each) => (isOver(each) ? { ...each, isDueAfterDeadline: true } : each))
 }
 
-function findExpiredPredrain({ predrain }: DrainState, now: number): Predrain | undefined {
-  return predrain !== undefined && now >= predrain.deadline ? predrain : undefined
+/** Only in the drain. Before it, the predrain would forget a connection that is given up. */
+function findExpiredPredrain(state: DrainState, now: number): Predrain | undefined {
+  const { predrain } = state
+  const isExpired = predrain !== undefined && now >= predrain.deadline
+  return isExpired && hasReached(state, 'finishRequests') ? predrain : undefined
 }

@@ -41,6 +41,7 @@ const rows: [title: string, scene: Scene, expected: Expected][] = [
   ['a later request is left to the drain', having(request(0, 2_000), request(1_500, 9_000)), { serves: 2, pauses: 7 }],
   ['a long poll that returns at once is left to the successor', having(request(0, 4_000), request(4_000, 8_000)), { serves: 4, pauses: 0, refused: [1] }],
   ['an endless request gets its time only once', having(request(0)), { serves: 30, pauses: 0, closed: [0], warns: true }],
+  ['the same holds if the parent ends the wait late', { ...having(request(0)), forcedAt: 32_000 }, { serves: 32, pauses: 0, closed: [0], warns: true }],
   ['a later request gets its full time even then', having({ ...request(0), activeUntil: Infinity }, request(29_000, 49_000)), { serves: 30, pauses: 19, closed: [0], warns: true }],
   ['a forced drain counts the time of the wait', { ...having(request(0)), forcedAt: 10_000 }, { serves: 10, pauses: 20, closed: [0], warns: true }],
   ['a full kid drains at once', { ...having(request(0, 8_000)), isFull: true }, { serves: 0, pauses: 8 }],
