@@ -49,6 +49,8 @@ export interface AppSpec {
   readonly httpHandler?: string
   /** The autoscaling pools ignore this. */
   readonly workers: number
+  /** Gives preforkd no `--kids`, so that it runs one copy. `workers` must be 1. */
+  readonly isOneCopy?: boolean
   /** Further flags for preforkd. */
   readonly flags?: readonly string[]
   /** Further variables for the app. */
@@ -97,6 +99,8 @@ interface Commands {
   readonly hasSilentWorkers?: boolean
   /** Without a command, SIGHUP reloads. */
   readonly reload?: (pid: number) => readonly string[]
+  /** Has no supervisor, so a deploy sends SIGTERM, waits for the exit, and runs `start` again. */
+  readonly isUnsupervised?: boolean
   /** For a server that has files outside the app's folder to remove. */
   readonly stopSignal?: NodeJS.Signals
 }
@@ -137,6 +141,10 @@ function commandsOf(
     if (existsSync(file)) return file
     throw new Error(`${path} could not be installed for Node.js ${process.version}`)
   }
+  const underPm2Daemon = (app: readonly string[]): Commands => ({
+    start: [findBin('pm2/lib/Daemon.js')],
+    client: { socket: 'pm2/rpc.sock', args: [findBin('pm2/bin/pm2'), 'start', ...app] },
+  })
   if (spec.options !== undefined) {
     const host = spec.link === undefined ? '127.0.0.1' : nearHost
     return {
@@ -156,8 +164,7 @@ function commandsOf(
       return {
         start: [
           preforkdCli,
-          '--kids',
-          `${workers}`,
+          ...(spec.isOneCopy ? [] : ['--kids', `${workers}`]),
           ...flags,
           ...(flagsByServer[server] ?? []),
           ...kidArguments(spec, port),
@@ -195,11 +202,8 @@ function commandsOf(
     case 'pm2': {
       if (spec.logsToFile) {
         // The real daemon, because pm2-runtime would also print each line.
-        const app = ['server.js', '-i', `${workers}`, '--merge-logs', '--output', outputName]
-        return {
-          start: [findBin('pm2/lib/Daemon.js')],
-          client: { socket: 'pm2/rpc.sock', args: [findBin('pm2/bin/pm2'), 'start', ...app] },
-        }
+        const logFlags = ['--merge-logs', '--output', outputName]
+        return underPm2Daemon(['server.js', '-i', `${workers}`, ...logFlags])
       }
       // Like `pm2 start`, but in the foreground.
       const runtime = [findBin('pm2/bin/pm2-runtime'), 'start', '--no-auto-exit']
@@ -208,6 +212,13 @@ function commandsOf(
         reload: () => [findBin('pm2/bin/pm2'), 'reload', 'all'],
       }
     }
+    case 'pm2-fork':
+      return {
+        ...underPm2Daemon(['server.js']),
+        reload: () => [findBin('pm2/bin/pm2'), 'restart', 'all'],
+      }
+    case 'node':
+      return { start: ['server.js'], isUnsupervised: true }
     case 'watt': {
       const cli = findBin('wattpm/bin/cli.js')
       // `restart` replaces the workers one by one, whereas `reload` stops the whole server.
@@ -307,14 +318,14 @@ export async function startApp(
     prefix.push('sh', '-c', `exec "$0" "$@" >>${outputName} 2>&1`)
   if (client !== undefined) mkdirSync(env.PM2_HOME)
   const startedAt = performance.now()
-  const programs = ports.map((each) =>
+  const startOnPort = (each: number) =>
     startProgram(
       [...prefix, program, ...start],
       { ...env, APP_PORT: `${each}` },
       folder,
       logPipe?.stdio,
-    ),
-  )
+    )
+  let programs = ports.map(startOnPort)
   const supervisor = programs[0] as TestProcess
   const pids = () => programs.flatMap(listProcessTree)
   const stop = async () => {
@@ -354,6 +365,11 @@ export async function startApp(
     cpuTimeUs: () => 1_000 * cpuMs(pids()),
     async deploy(file, abort) {
       cpSync(join(folder, file), join(folder, 'server.js'))
+      if (commands.isUnsupervised) {
+        await Promise.all(programs.map((each) => each.signalAndWait('SIGTERM')))
+        programs = ports.map(startOnPort)
+        return ''
+      }
       if (reload === undefined) {
         supervisor.signal('SIGHUP')
         return ''

@@ -7,7 +7,7 @@ import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Arrival, Outcome } from './arrivals.js'
 
-/** Clients hang up after this long. */
+/** By default, clients hang up after this long. */
 const clientTimeoutMs = 2_000
 /** A closed loop retries for this long, because a server may shed load right after its start. */
 const retryTimeoutMs = 10_000
@@ -17,7 +17,7 @@ const buffer = Buffer.allocUnsafe(64 * 1024)
 const isServed = (response: string) => response.startsWith('HTTP/1.1 200 ')
 
 /** Resolves to the start of the response, or to the reason why there is no complete one. */
-function sendRequest(port: number, request: string): Promise<string> {
+function sendRequest(port: number, request: string, timeoutMs = clientTimeoutMs): Promise<string> {
   return new Promise((resolve) => {
     let response = ''
     const callback = (length: number) => {
@@ -30,20 +30,31 @@ function sendRequest(port: number, request: string): Promise<string> {
       socket.destroy()
       resolve(result)
     }
-    const timer = setTimeout(finish, clientTimeoutMs, 'timeout')
+    const timer = setTimeout(finish, timeoutMs, 'timeout')
     socket.on('error', ({ code = 'error' }: NodeJS.ErrnoException) => finish(code))
     socket.on('end', () => finish(response || 'closed'))
     socket.write(`${request} HTTP/1.1\r\nHost: bench\r\nConnection: close\r\n\r\n`)
   })
 }
 
+interface LoadOptions {
+  /** Clients hang up after this long. */
+  readonly timeoutMs?: number
+  /** Drops the remaining arrivals. Requests that were sent still get their outcome. */
+  readonly signal?: AbortSignal
+}
+
 /** Sends each request when it is due, regardless of earlier responses: an open loop. */
-export async function offerLoad(port: number, arrivals: readonly Arrival[]): Promise<Outcome[]> {
+export async function offerLoad(
+  port: number,
+  arrivals: readonly Arrival[],
+  { timeoutMs, signal }: LoadOptions = {},
+): Promise<Outcome[]> {
   const startedAt = performance.now()
   const elapsedMs = () => performance.now() - startedAt
   const send = async ({ dueAt, request }: Arrival): Promise<Outcome> => {
     const sentAt = elapsedMs()
-    const response = await sendRequest(port, request)
+    const response = await sendRequest(port, request, timeoutMs)
     const servedAt = isServed(response) ? elapsedMs() : undefined
     return { dueAt, request, sentAt, servedAt, response }
   }
@@ -51,6 +62,7 @@ export async function offerLoad(port: number, arrivals: readonly Arrival[]): Pro
   for (const arrival of arrivals) {
     const waitMs = arrival.dueAt - elapsedMs()
     if (waitMs >= 1) await sleep(waitMs)
+    if (signal?.aborted) break
     outcomes.push(send(arrival))
   }
   return Promise.all(outcomes)

@@ -26,6 +26,7 @@ import { measureOrdinary } from './measure/ordinary.js'
 import { measureOverload } from './measure/overload.js'
 import { measurePerClient } from './measure/per-client.js'
 import { measureHerd, measureParent } from './measure/pool-sizes.js'
+import { measureRestarts } from './measure/restarts.js'
 import { measureStart } from './measure/start.js'
 import { measureFirstSeconds, measureThroughput } from './measure/throughput.js'
 import { repeatOnceIfNoisy } from './noise.js'
@@ -80,6 +81,7 @@ const benchmarks: Readonly<Record<SectionName, (bench: Bench) => Promise<void>>>
   harm: measureHarm,
   latency: measureLatency,
   deploys: measureDeploys,
+  restarts: measureRestarts,
   ordinary: measureOrdinary,
   'log-lines': measureLogLines,
   throughput: measureThroughput,

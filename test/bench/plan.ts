@@ -42,6 +42,11 @@ export interface Plan {
     /** From the start of the reload. */
     readonly seconds: number
   }
+  readonly restarts: {
+    readonly rounds: number
+    /** The duration of the slow request. */
+    readonly slowSeconds: number
+  }
   /** For each server at each rate. */
   readonly ordinary: {
     readonly warmUpSeconds: number
@@ -98,6 +103,7 @@ export const fullPlan: Plan = {
   harm: { rounds: 3, workloads: workloadNames },
   latency: { rounds: 7, seconds: 2, settleSeconds: 5 },
   deploys: { rounds: 3, seconds: 10 },
+  restarts: { rounds: 3, slowSeconds: 8 },
   ordinary: { warmUpSeconds: 20, rounds: 15, seconds: 3 },
   logLines: { warmUpLines: 40_000, rounds: 11, lines: 10_000, floodLines: 1_000_000 },
   throughput: {
@@ -134,6 +140,7 @@ export const quickPlan: Plan = {
   harm: { rounds: 1, workloads: workloadNames },
   latency: { rounds: 1, seconds: 1, settleSeconds: 1 },
   deploys: { rounds: 1, seconds: 3 },
+  restarts: { rounds: 1, slowSeconds: 3 },
   ordinary: { warmUpSeconds: 1, rounds: 1, seconds: 1 },
   logLines: { warmUpLines: 10_000, rounds: 1, lines: 10_000, floodLines: 20_000 },
   throughput: { rounds: 1, slices: 2, sliceMs: 500, warmUpRequests: { 'keep-alive': 1, new: 1 } },

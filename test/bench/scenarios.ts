@@ -94,6 +94,25 @@ export const releases = {
   good: { title: 'Good release', file: 'release-good.mjs' },
 } as const
 
+/** The ways to run and restart an app that must have only one process. */
+export const restartServers: readonly Server[] = ['preforkd', 'pm2-fork', 'node', 'before']
+
+/** In requests/s. Those that arrive during the slow request fit into Node's backlog of 511. */
+export const restartRate = 50
+
+/** What is in progress when the app is restarted, beside the steady requests. */
+export interface RestartScene {
+  readonly title: string
+  readonly hasSlowRequest: boolean
+  /** Each has had one response, and keeps its connection open. */
+  readonly idleClients: number
+}
+
+export const restartScenes = {
+  quiet: { title: 'Quiet', hasSlowRequest: false, idleClients: 0 },
+  slow: { title: 'With a slow request', hasSlowRequest: true, idleClients: 10 },
+} satisfies Record<string, RestartScene>
+
 export const ordinaryServers: readonly Server[] = [
   ...measuredServers.filter((server) => server !== 'watt'),
   'log-pipe',

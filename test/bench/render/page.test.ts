@@ -84,6 +84,17 @@ const results: Results = {
       sample('Release crashes at start', 'pm2', deploy(700, 0, 0)),
       sample('Good release', 'pm2', deploy(0, 0.5, 0.5)),
     ),
+    restarts: section(
+      sample('Quiet', 'node', { refused: 3, cut: 0, maxWaitMs: 12.4, restartMs: 80 }),
+      ...[0, 2, 0].map((cut, round) =>
+        sample(
+          'With a slow request',
+          'preforkd',
+          { refused: 0, cut, maxWaitMs: 300 + round, restartMs: 8_240 },
+          round,
+        ),
+      ),
+    ),
     ordinary: section(
       sample('200 requests/s', 'preforkd', {
         cpuUs: 900,
@@ -170,7 +181,7 @@ function renderAll(run: Results): Record<string, string> {
 const collapseSpaces = (text = '') => text.replaceAll(/\s+/g, ' ')
 
 const expectations: readonly [block: string, title: string, text: string][] = [
-  ['method', 'the date and the duration', 'on 2026-01-02 and took 18 min'],
+  ['method', 'the date and the duration', 'on 2026-01-02 and took 19 min'],
   ['method', 'the machine, in ASCII', '2 CPU cores (Chip 9). It used Node.js 22.1.0,'],
   ['method', 'the bounds for noise', 'other programs 5%, steal time 5%, late timers 2%.'],
   ['overload', 'the capacity', 'The capacity is 46.5 requests/s'],
@@ -196,6 +207,9 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ['deploys', 'a rejected release', '| preforkd | 12 of 2,000 (old release) | - | - |'],
   ['deploys', 'an outage', '| pm2 | 1,800 of 2,000 (errors) |'],
   ['deploys', 'an unfinished reload', '| 0 of 2,000 (old release and new release) |'],
+  ['restarts', 'refused requests', '| Plain node | 3 | 0 | 12 | 0.1 |'],
+  ['restarts', 'the worst count and the median wait', '| preforkd | 0 | 2 | 301 | 8.2 |'],
+  ['restarts', 'a server that was not measured', '| pm2 in fork mode | - | - | - | - |'],
   [
     'throughput',
     'ratios within rounds',
@@ -241,6 +255,9 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ],
   ['results', 'a light load', 'light load | 457 | 400 | - | - | - |'],
   ['results', 'the start', 'listen | - | - | - | 1.23 | - |'],
+  ['restarts-quote', 'the quiet scene', '| Plain node | 3 | 0 | 12 | 0.1 |'],
+  ['restarts-quote', 'the slow scene', '| preforkd | 0 | 2 | 301 | 8.2 |'],
+  ['restarts-quote', 'the load', 'a request that takes 8 s has just begun'],
   ['log-lines-quote', 'the flood', 'logged 30,000 JSON lines'],
   ['classic-quote', 'a blocking handler', 'served 15,000 echo connections'],
   ['memory-quote', 'each process', 'at 25 MB (PSS), and each kid at 37 MB'],

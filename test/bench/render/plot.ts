@@ -55,6 +55,8 @@ const styles: Record<Server, { readonly color: string; readonly marker: string }
   handler: cross,
   before: cross,
   fastify: cross,
+  'pm2-fork': cross,
+  node: cross,
   ports: cross,
   tcpserver: cross,
   'net-server': cross,

@@ -42,6 +42,7 @@ export function renderQuotes(page: string): Record<string, string> {
   return {
     headlines: renderSummary(page, headlines, headlineSections),
     results: renderSummary(page, [...headlines, ...furtherRows], sectionNames),
+    'restarts-quote': quote('restarts', quoteRestarts),
     'log-lines-quote': quote('log-lines', quoteLogLines),
     'classic-quote': quote('classic', quoteClassic),
     'memory-quote': quote('memory', quoteMemory),
@@ -192,6 +193,10 @@ const furtherRows: readonly Row[] = [
     figureOf: figureIn('Server', 'Start time in s'),
   },
 ]
+
+function quoteRestarts(block: RecordedBlock): string {
+  return [...block.paragraphsWith('|'), ...block.paragraphsWith('The app gets')].join('\n')
+}
 
 function quoteLogLines(block: RecordedBlock): string {
   return wrapText(`At full speed, the parent logged ${block.find(/in order, at (\S+) lines/)} JSON

@@ -22,6 +22,9 @@ import {
   poolLoads,
   rateScenario,
   releases,
+  restartRate,
+  restartScenes,
+  restartServers,
   roundsScenario,
   spikeScenario,
   throughputServers,
@@ -146,6 +149,26 @@ function renderDeploys(results: Results): string[] {
     ${results.plan.deploys.rounds} rounds, and the others one. The table covers the first ${seconds} s of each deploy. The parentheses say what
     clients got in the last of those seconds, so "errors" means that the count was still rising.`
   return [wrapText(caption), table]
+}
+
+function renderRestarts(results: Results): string[] {
+  const { rounds, slowSeconds } = results.plan.restarts
+  const head = ['Refused', 'Cut', 'Longest wait in ms', 'Restart in s']
+  const tables = Object.values(restartScenes).map(({ title }) =>
+    serverTable([title, ...head], listServers(results, restartServers), (server) => {
+      const series = new Series(results, 'restarts', title, server)
+      return [
+        ...['refused', 'cut'].map((figure) => formatNumber(Math.max(...series.values(figure)))),
+        formatNumber(series.median('maxWaitMs')),
+        formatNumber(series.median('restartMs') / 1_000, 1),
+      ]
+    }),
+  )
+  const caption = `The app gets ${restartRate} requests/s, each on a new connection. In the second
+    table, a request that takes ${slowSeconds} s has just begun, and
+    ${restartScenes.slow.idleClients} keep-alive clients are idle. Rounds: ${rounds}, of one restart
+    each. The counts are from the worst round, and the times are medians.`
+  return [...tables, wrapText(caption)]
 }
 
 function renderOrdinary(results: Results): string[] {
@@ -390,6 +413,7 @@ export const sectionRenderers: Readonly<Record<SectionName, (results: Results) =
   harm: renderHarm,
   latency: renderLatency,
   deploys: renderDeploys,
+  restarts: renderRestarts,
   ordinary: renderOrdinary,
   'log-lines': renderLogLines,
   throughput: renderThroughput,
