@@ -19,6 +19,7 @@
         'heap-limit.c',
         'inspector.c',
         'options.c',
+        'poll-end.c',
         'processes.c',
         'sockets.c',
         'spawn.c',

@@ -6,7 +6,7 @@
 
 extern const struct function address_calls[], descriptor_calls[], event_loop_calls[], heap_limit_calls[],
   inspector_calls[], option_calls[], process_calls[], socket_calls[], watch_calls[];
-extern const struct function byte_lock_calls[], spawn_calls[], stack_calls[];
+extern const struct function byte_lock_calls[], poll_end_calls[], spawn_calls[], stack_calls[];
 
 /* Builds an argv array from consecutive NUL-terminated strings. Returns NULL if out of memory. */
 char **split_strings(char *texts, size_t size);

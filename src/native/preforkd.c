@@ -16,6 +16,7 @@ NAPI_MODULE_INIT() {
   CHECK(add_functions(env, exports, heap_limit_calls));
   CHECK(add_functions(env, exports, inspector_calls));
   CHECK(add_functions(env, exports, option_calls));
+  CHECK(add_functions(env, exports, poll_end_calls));
   CHECK(add_functions(env, exports, process_calls));
   CHECK(add_functions(env, exports, socket_calls));
   CHECK(add_functions(env, exports, spawn_calls));

@@ -1,8 +1,9 @@
 /*
- * Watches a descriptor for readability with uv_poll_t. Unlike the rest of the addon it keeps state
+ * Watches a descriptor for readability with uv_poll_t. Unlike most of the addon it keeps state
  * between calls, so read the lifetime rules below before changing it.
  */
 
+#include "callback.h"
 #include "calls.h"
 
 #include <stdlib.h>
@@ -17,9 +18,7 @@
  */
 struct watch {
   uv_poll_t poll;
-  napi_env env;
-  napi_ref callback;
-  napi_async_context context;
+  struct callback callback;
   napi_async_cleanup_hook_handle hook;
 };
 
@@ -30,13 +29,9 @@ static void watch_on_close(uv_handle_t *handle) {
   free(watch);
 }
 
-/*
- * Closes a watch, after which no callback runs. These Node-API calls fail only if the environment
- * has already ended, when they no longer matter.
- */
+/* Closes a watch, after which no callback runs. */
 static void watch_release(struct watch *watch) {
-  if (watch->context != NULL) (void)napi_async_destroy(watch->env, watch->context);
-  if (watch->callback != NULL) (void)napi_delete_reference(watch->env, watch->callback);
+  callback_close(&watch->callback);
   uv_close((uv_handle_t *)&watch->poll, watch_on_close);
 }
 
@@ -47,26 +42,11 @@ static void watch_on_teardown(napi_async_cleanup_hook_handle hook, void *data) {
   if (!uv_is_closing((uv_handle_t *)&watch->poll)) watch_release(watch);
 }
 
-/*
- * Calls callback(status, events). An exception becomes an uncaught exception, as in any event
- * handler.
- */
+/* Calls callback(status, events). */
 static void watch_on_poll(uv_poll_t *poll, int status, int events) {
   struct watch *watch = poll->data;
-  napi_env env = watch->env;
-  napi_handle_scope scope;
-  napi_value callback, error, values[2];
   note_event_loop_busy(poll->loop);
-  if (napi_open_handle_scope(env, &scope) != napi_ok) return;
-
-  napi_status called = napi_get_reference_value(env, watch->callback, &callback);
-  if (called == napi_ok) called = napi_create_int32(env, status, &values[0]);
-  if (called == napi_ok) called = napi_create_int32(env, events, &values[1]);
-  if (called == napi_ok) called = napi_make_callback(env, watch->context, callback, callback, 2, values, NULL);
-  if (called == napi_pending_exception && napi_get_and_clear_last_exception(env, &error) == napi_ok) {
-    (void)napi_fatal_exception(env, error);
-  }
-  (void)napi_close_handle_scope(env, scope);
+  callback_call(&watch->callback, 2, (int[]){ status, events });
 }
 
 /*
@@ -74,12 +54,11 @@ static void watch_on_poll(uv_poll_t *poll, int status, int events) {
  * -EEXIST if libuv is already polling it.
  */
 static napi_value watch_open(napi_env env, napi_callback_info info) {
-  napi_value values[2], name, handle;
+  napi_value values[2], handle;
   int fd;
   uv_loop_t *loop;
   CHECK(fd_arguments(env, info, 2, values, &fd));
   CHECK(napi_get_uv_event_loop(env, &loop));
-  CHECK(napi_create_string_latin1(env, "PREFORKDWATCH", NAPI_AUTO_LENGTH, &name));
 
   struct watch *watch = calloc(1, sizeof *watch);
   if (watch == NULL) return number(env, -ENOMEM);
@@ -88,10 +67,8 @@ static napi_value watch_open(napi_env env, napi_callback_info info) {
     free(watch);
     return number(env, result);
   }
-  watch->env = env;
   watch->poll.data = watch;
-  if (napi_create_reference(env, values[1], 1, &watch->callback) == napi_ok &&
-      napi_async_init(env, NULL, name, &watch->context) == napi_ok &&
+  if (callback_open(&watch->callback, env, values[1], "PREFORKDWATCH") == napi_ok &&
       napi_add_async_cleanup_hook(env, watch_on_teardown, watch, &watch->hook) == napi_ok &&
       napi_create_external(env, watch, NULL, NULL, &handle) == napi_ok) {
     return handle;

@@ -18,6 +18,11 @@ export interface WatchHandle {
   readonly isWatch: true
 }
 
+/** The opaque result of pollEndOpen. */
+export interface PollEndHandle {
+  readonly isPollEnd: true
+}
+
 /**
  * The addon. Each function makes one system call and returns its result or a negated errno. It
  * never retries, and trusts its arguments.
@@ -204,6 +209,8 @@ export interface Binding {
   capHeapReserve(maxBytes: number): SyscallResult
   /** Undoes the raise, and allows another. -EINVAL without one. */
   restoreHeapLimit(): SyscallResult
+  pollEndOpen(callback: () => void): PollEndHandle | SyscallResult
+  pollEndRequest(handle: PollEndHandle): void
   watchOpen(
     fd: number,
     callback: (status: number, events: number) => void,

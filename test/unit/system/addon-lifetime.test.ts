@@ -1,6 +1,6 @@
 /**
- * What happens to the addon's watches when a process or thread ends. Each case runs in its own
- * process.
+ * What happens to the addon's watches and hooks when a process or thread ends. Each case runs in
+ * its own process.
  */
 
 import { spawn } from 'node:child_process'
@@ -126,4 +126,70 @@ test('native fd watch: a closed one is freed, even if it never fired', async (t)
     round()
   `)
   t.match(result, { ...cleanExit, out: '0\n' })
+})
+
+test('native poll-end hook: keeps the process alive only until its call', async (t) => {
+  const result = await run(`
+    addon.pollEndOpen(() => console.log('never requested'))
+    const hook = addon.pollEndOpen(() => console.log('called'))
+    process.once('beforeExit', () => {
+      console.log('empty')
+      addon.pollEndRequest(hook)
+    })
+  `)
+  t.match(result, { ...cleanExit, out: /^empty\ncalled\n$/ })
+})
+
+test('native poll-end hook: a due call does not wait for I/O or a timer', async (t) => {
+  const result = await run(`
+    const timer = setTimeout(() => {}, 2 ** 30)
+    const hook = addon.pollEndOpen(() => clearTimeout(timer))
+    setImmediate(() => addon.pollEndRequest(hook))
+  `)
+  t.match(result, cleanExit)
+})
+
+test('native poll-end hook: an exception is uncaught, and the other calls follow', async (t) => {
+  const program = `
+    const hook = addon.pollEndOpen(() => { throw new Error('oops') })
+    addon.pollEndRequest(hook)
+    addon.pollEndRequest(hook)
+  `
+  t.match(await run(program), { code: 1, err: /Error: oops/ })
+  const caughtResult = await run(`${program}
+    process.on('uncaughtException', (error) => console.log(error.message))
+  `)
+  t.match(caughtResult, { ...cleanExit, out: /^oops\noops\n$/ })
+})
+
+test('native poll-end hook: a process or a worker thread can end while a call is due', async (t) => {
+  const atExit = `
+    const hook = addon.pollEndOpen(() => require('node:fs').writeSync(1, 'called'))
+    process.on('exit', () => addon.pollEndRequest(hook))
+  `
+  const forever = `
+    const hook = addon.pollEndOpen(() => addon.pollEndRequest(hook))
+    addon.pollEndRequest(hook)
+    require('node:worker_threads').parentPort.postMessage('up')
+  `
+  const result = await run(`${atExit}
+    const { Worker } = require('node:worker_threads')
+    new Worker(${JSON.stringify(preamble + atExit)}, { eval: true })
+    const worker = new Worker(${JSON.stringify(preamble + forever)}, { eval: true })
+    worker.once('message', async (message) => console.log(message, await worker.terminate()))
+  `)
+  t.match(result, { ...cleanExit, out: /^up 1\n$/ })
+})
+
+test('native poll-end hook: the event loop counts as busy during its call', async (t) => {
+  const result = await run(`
+    const record = new Float64Array(18)
+    globalThis.keepsRecord = record
+    addon.recordEventLoop(record)
+    addon.pollEndRequest(addon.pollEndOpen(() => {
+      console.log('busy:', record[1] > 0)
+      process.exit()
+    }))
+  `)
+  t.match(result, { ...cleanExit, out: 'busy: true\n' })
 })
