@@ -64,12 +64,13 @@ export class SimulatedKidIo implements KidIo {
   readonly clients = new Map<number, SimulatedClient>()
   /** Expired timers whose callbacks have not run yet. */
   readonly expiredTimers: Timer[] = []
-  immediates: (() => void)[] = []
   /** The callback for a readable command pipe; undefined while the pipe is not watched. */
   onCommandsReadable: (() => void) | undefined
   /** Milliseconds spent blocking in the current call, which `now` adds to the clock. */
   blockedMs = 0
   hasExited = false
+  readonly #pollEndWork: (() => void)[] = []
+  readonly #immediates: (() => void)[] = []
   readonly #kidNumber: number
   readonly #kernel: KidKernel
 
@@ -101,7 +102,33 @@ export class SimulatedKidIo implements KidIo {
   }
 
   setImmediate(callback: () => void): void {
-    this.immediates.push(callback)
+    this.#immediates.push(callback)
+  }
+
+  runAtPollEnd(work: () => void): void {
+    this.#pollEndWork.push(work)
+  }
+
+  /** How many callbacks wait for the end of the poll phase, and how many immediates. */
+  get checkPhaseCounts(): readonly [number, number] {
+    return [this.#pollEndWork.length, this.#immediates.length]
+  }
+
+  get hasCheckPhaseWork(): boolean {
+    return this.#pollEndWork.length + this.#immediates.length > 0
+  }
+
+  /** Runs the work that waits for the end of a poll phase. */
+  endPoll(): void {
+    for (const work of this.#pollEndWork.splice(0)) work()
+  }
+
+  /** Ends an event loop turn. Returns whether any callback ran. */
+  runCheckPhase(): boolean {
+    const hadWork = this.hasCheckPhaseWork
+    this.endPoll()
+    for (const callback of this.#immediates.splice(0)) callback()
+    return hadWork
   }
 
   runOnEmptyStack(work: () => void): void {

@@ -128,12 +128,7 @@ export class KidProcess extends SimulatedProcess {
     }
     if (this.#isInTurn) {
       this.#isInTurn = false
-      if (io.immediates.length > 0) {
-        const callbacks = io.immediates
-        io.immediates = []
-        for (const callback of callbacks) callback()
-        return tickMs
-      }
+      if (io.runCheckPhase()) return tickMs
     }
     return this.#beginTurn()
   }
@@ -160,7 +155,8 @@ export class KidProcess extends SimulatedProcess {
     this.#eventsLeftInTurn = this.pendingIoEvents.length
     this.#hasCommands = io.hasPendingCommands
     const isIdle =
-      this.#timersLeftInTurn + this.#eventsLeftInTurn + io.immediates.length === 0 &&
+      this.#timersLeftInTurn + this.#eventsLeftInTurn === 0 &&
+      !io.hasCheckPhaseWork &&
       !this.#hasCommands
     if (this.#hasTurnBegun) this.#finishedTurnsMs += this.turnStartedAt - this.previousTurnAt
     this.#hasTurnBegun = !isIdle

@@ -69,7 +69,7 @@ class AppWorld extends World {
 
   /** Lets the kid run its immediates and the timers that are due. */
   endKidTurn(): void {
-    for (const callback of this.kid.io.immediates.splice(0)) callback()
+    this.kid.io.runCheckPhase()
     for (const { timer, at } of this.timersOf(1)) {
       const { callback } = timer
       if (at > this.now) continue

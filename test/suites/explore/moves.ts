@@ -63,12 +63,7 @@ const normalMoves: Readonly<Record<string, KidAction>> = {
     onCommandsReadable?.()
     return true
   },
-  'ends its turn': ({ io }) => {
-    const immediates = io.immediates
-    io.immediates = []
-    for (const runImmediate of immediates) runImmediate()
-    return immediates.length > 0
-  },
+  'ends its turn': ({ io }) => io.runCheckPhase(),
   wakes: ({ number }, world) => {
     const dueTimer = world.timersOf(number).find(({ at }) => at <= world.now)
     if (dueTimer === undefined) return false
@@ -230,7 +225,7 @@ function hasPendingWork(kid: SimulatedKid, { stopped }: World): boolean {
   const { isUp, isAlive, isDone, isLeaving, io } = kid
   if (io.statusPipe.bufferedText !== '' || !isAlive) return true
   if (stopped.has(kid.number)) return false
-  return (!isUp && !isLeaving) || isDone || io.hasPendingCommands || io.immediates.length > 0
+  return (!isUp && !isLeaving) || isDone || io.hasPendingCommands || io.hasCheckPhaseWork
 }
 
 /** Whether nothing can happen without time passing. */

@@ -62,7 +62,7 @@ export function stateKey(world: World): string {
   const { parent, kids, backlogs, now } = world
   const kidStates = [...kids.values()].map((kid) => {
     const { isUp, isAlive, isDone, isLeaving, scheduler, connections, loop, number } = kid
-    const { commandPipe, statusPipe, immediates } = kid.io
+    const { commandPipe, statusPipe, checkPhaseCounts } = kid.io
     return {
       isUp,
       isAlive,
@@ -76,7 +76,7 @@ export function stateKey(world: World): string {
       fails: world.failing.get(number),
       isUrgent: loop.statusWriter.isReportUrgent,
       knows: loop.backlogPolledAt === now && loop.hadBacklog,
-      toDo: immediates.length,
+      toDo: checkPhaseCounts,
       times: world.timersOf(number).map(({ at }) => at),
       orders: commandPipe.bufferedText.split('\n').map(parseCommand),
       statuses: statusPipe.bufferedText.split('\n').map(parseStatus),

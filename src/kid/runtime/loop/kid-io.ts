@@ -23,6 +23,7 @@ import { isLocalPeer, readTcpIdleTimes } from '../../../system/tcp-info.js'
 import { readTimeScale } from '../../../system/time-scale.js'
 import { FdWatcher, type OnReadable } from '../../../system/watch.js'
 import { runOnEmptyStack } from '../handler/fresh-context.js'
+import { runAtPollEnd } from './poll-end.js'
 
 /** The methods of `FdWatcher` that the runtime uses. */
 export type WatchControl = Record<'start' | 'stop' | 'ref' | 'unref', () => void>
@@ -57,6 +58,8 @@ export type KidIo = typeof systemFunctions & {
   setImmediate(callback: () => void): void
   /** For code that may reach another client than the caller's. A simulation runs it at once. */
   runOnEmptyStack(work: () => void): void
+  /** For code that accepts, or starts a client's work: see poll-end.ts. */
+  runAtPollEnd(work: () => void): void
   watch(fd: number, onReadable: OnReadable): WatchControl
   /** Total time that this process was runnable but waiting for a CPU. */
   cpuWaitMs(): number
@@ -107,6 +110,7 @@ export const systemIo: KidIo = {
   clearTimeout: clearKidTimeout,
   setImmediate,
   runOnEmptyStack,
+  runAtPollEnd,
   watch: (fd, onReadable) => new FdWatcher(fd, onReadable),
   cpuWaitMs: () => cpuWaitMs.totalMs,
   idleTimeMs: () => performance.nodeTiming.idleTime,

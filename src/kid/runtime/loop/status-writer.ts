@@ -2,6 +2,7 @@
  * The kid's end of the status pipe. Writes answers immediately, and batches changes that can wait.
  */
 
+import { wouldReportAccept } from '../scheduler/scheduler.js'
 import type { ReportUrgency, Scheduler } from '../scheduler/types.js'
 import { hasUnreportedChanges } from '../scheduler/unreported.js'
 import type { JournalWriter } from './journal-writer.js'
@@ -23,7 +24,7 @@ export interface StatusSource {
   readonly journal?: JournalWriter | undefined
   /** Whether any listener has connections in its backlog. */
   isBacklogReadableCached(): boolean
-  dispatch(event: { type: 'report' }): void
+  dispatch(event: { type: 'report' } | { type: 'reserve' }): void
 }
 
 /**
@@ -80,15 +81,25 @@ export class StatusWriter {
     this.#isScheduled = false
     const { scheduler } = this.#loop
     if (this.isReportUrgent) {
-      // With a standing order, a report accepts new clients.
-      if (scheduler.standingOrder === undefined) this.#report()
-      else this.#io.runOnEmptyStack(this.#report)
-    } else if (hasUnreportedChanges(scheduler)) {
-      this.#batchTimer ??= this.#io.setTimeout(() => {
-        this.#batchTimer = undefined
-        this.#report()
-      }, batchDelayMs)
-    }
+      if (wouldReportAccept(scheduler)) this.#reportAfterNextPoll()
+      else this.#report()
+    } else if (hasUnreportedChanges(scheduler))
+      this.#batchTimer ??= this.#io.setTimeout(this.#onBatchEnd, batchDelayMs)
+  }
+
+  /**
+   * Called from an immediate, so the last client's immediates precede the next handler call. The
+   * keep-alive requests of that poll could take every free slot, and so starve the backlog.
+   */
+  #reportAfterNextPoll(): void {
+    this.#loop.dispatch({ type: 'reserve' })
+    this.#io.runAtPollEnd(this.#report)
+  }
+
+  readonly #onBatchEnd = (): void => {
+    this.#batchTimer = undefined
+    if (wouldReportAccept(this.#loop.scheduler)) this.scheduleReport('now')
+    else this.#report()
   }
 
   readonly #report = (): void => this.#loop.dispatch({ type: 'report' })

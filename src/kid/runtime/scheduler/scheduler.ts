@@ -80,6 +80,13 @@ export function isStandingOrderDue({
   return rules.isUnbounded || reportedActiveCount < (rules.isSequential ? 1 : rules.slots)
 }
 
+/** Whether a slot is free for the standing order, so that a report goes out with its answer. */
+export function wouldReportAccept(
+  scheduler: Scheduler,
+): scheduler is Scheduler & { standingOrder: OrderCommand } {
+  return scheduler.standingOrder !== undefined && canAccept(scheduler)
+}
+
 /** Handles one event. Returns the actions to perform, in order. */
 export function step(scheduler: Scheduler, event: Event): Action[] {
   switch (event.type) {
@@ -163,6 +170,9 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
       ]
     case 'waited':
       return reportEarlierWait(scheduler, event.connection)
+    case 'reserve':
+      scheduler.isSlotOwedToBacklog = true
+      return noActions
     case 'decline': {
       const { standingOrder: order } = scheduler
       scheduler.standingOrder = undefined
@@ -181,8 +191,7 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
     case 'sendStatus':
       return sendStatuses(scheduler, event.status)
     case 'report':
-      // If a slot is free for the standing order, the report goes out with its answer.
-      return scheduler.standingOrder !== undefined && canAccept(scheduler)
+      return wouldReportAccept(scheduler)
         ? [acceptAction(scheduler, scheduler.standingOrder)]
         : sendStatuses(scheduler)
     case 'wake':

@@ -79,8 +79,8 @@ export interface Scheduler {
   /** When the reservation of a slot for an order expires; undefined if there is none. */
   reservedUntil: number | undefined
   /**
-   * The next free slot goes to the backlog, either because an order found none or because it is its
-   * turn.
+   * The next free slot goes to the backlog, either because an order found none or is about to be
+   * answered, or because it is its turn.
    */
   isSlotOwedToBacklog: boolean
   isBacklogsTurn: boolean
@@ -124,6 +124,8 @@ export type Event =
    * know that.
    */
   | { type: 'waited'; connection: ConnectionRecord }
+  /** The standing order is about to be answered, so requests must leave it a slot. */
+  | { type: 'reserve' }
   /** Answer the standing order, if any, with 0. */
   | { type: 'decline' }
   /** The kid is draining and takes no more orders. */

@@ -43,6 +43,7 @@ const callers: Record<string, (kid: TestKid, visit: () => string) => void> = {
     const holders = repeat(2, () => kid.accept())
     for (const connection of parked) connection.request('waits', { begin: visit })
     for (const holder of holders) holder.destroy()
+    kid.io.endPoll()
   },
   'the poll of a connection': (kid, visit) => {
     repeat(2, () => Object.assign(kid.accept(), { onTick: visit }))

@@ -86,6 +86,7 @@ test('slot: a waiting request never starts if it is canceled or its connection c
   last.request('last')
   closed.destroy()
   running.slot.release(work)
+  kid.io.endPoll()
   t.strictSame(kid.log, ['running', 'last'])
 })
 

@@ -42,6 +42,7 @@ export class FakeWorld implements KidIo {
   readonly closedFds: number[] = []
   readonly #backlogs = new Map<number, number[]>()
   readonly #clients = new Map<number, FakeClient>()
+  #pollEndWork: (() => void)[] = []
   #immediates: (() => void)[] = []
 
   /** The results of the next accepts on a listener: descriptors, or negated errnos. */
@@ -72,8 +73,14 @@ export class FakeWorld implements KidIo {
     return client
   }
 
+  /** Runs the work that waits for the end of a poll phase. */
+  endPoll(): void {
+    for (const work of this.#pollEndWork.splice(0)) runInFreshContext(work)
+  }
+
   /** Runs the check phase of one event loop turn. */
   endTurn(): void {
+    this.endPoll()
     const callbacks = this.#immediates
     this.#immediates = []
     for (const callback of callbacks) callback()
@@ -83,7 +90,7 @@ export class FakeWorld implements KidIo {
   advance(durationMs: number): void {
     const end = this.nowMs + durationMs
     for (let steps = 0; steps < 100_000; steps++) {
-      if (this.#immediates.length > 0) {
+      if (this.#pollEndWork.length + this.#immediates.length > 0) {
         this.endTurn()
         continue
       }
@@ -96,6 +103,14 @@ export class FakeWorld implements KidIo {
       timer.callback()
     }
     throw new Error('the event loop never becomes idle')
+  }
+
+  /** Runs only the timers that are due after a while, as in the timers phase. */
+  fireTimers(afterMs: number): void {
+    this.nowMs += afterMs
+    this.idleMs += afterMs
+    for (const timer of [...this.timers])
+      if (timer.at <= this.nowMs && this.timers.delete(timer)) timer.callback()
   }
 
   /** Lets time pass while the event loop is blocked. */
@@ -113,7 +128,8 @@ export class FakeWorld implements KidIo {
   cpuWaitMs = () => this.cpuWaitedMs
   descriptorLimit = () => this.maxDescriptors
   setImmediate = (callback: () => void) => void this.#immediates.push(callback)
-  /** Runs the work at once. A test of the delay replaces this. */
+  runAtPollEnd = (work: () => void) => void this.#pollEndWork.push(work)
+  /** Runs the work at once. */
   runOnEmptyStack: KidIo['runOnEmptyStack'] = runInFreshContext
   clearTimeout = (timer: object | undefined) => void this.timers.delete(timer as FakeTimer)
   setTimeout = (callback: () => void, delayMs: number) => {

@@ -241,6 +241,23 @@ test('accept rate limit: a postponed order takes only the slots that are still f
   t.equal(kid.takeAfter(50, 'accepted'), 'accepted 2 2, accepted 3 1')
 })
 
+test('accept rate limit: a postponed order waits for the end of a poll phase, and can be declined until then', async (t) => {
+  for (const [act, answer] of [
+    [() => {}, 'accepted 3 3'],
+    [(kid: TestKid) => kid.loop.stopAccepting(), 'accepted 3 0'],
+  ] as const) {
+    const kid = createSaturatedKid()
+    kid.connect(5)
+    kid.order('accept', 2)
+    kid.order('accept', 3)
+    kid.take()
+    kid.io.fireTimers(50)
+    t.equal(kid.take('accepted'), '')
+    act(kid)
+    t.equal(kid.takeAfter(0, 'accepted'), answer)
+  }
+})
+
 test('accept rate limit: a postponed order is answered exactly once', async (t) => {
   const table: [string, (kid: TestKid) => void, string, string][] = [
     ['when the pause ends', () => {}, '', 'accepted 3 3'],

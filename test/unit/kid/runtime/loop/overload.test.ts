@@ -94,7 +94,10 @@ test('`fifo` command: the requests that remain in the LIFO queue start in arriva
   started()
   kid.send('fifo')
   t.equal(kid.takeAfter(0, 'queued'), 'queued 3, queued 0')
-  for (const name of 'dab') requestOf(name).end()
+  for (const name of 'dab') {
+    requestOf(name).end()
+    kid.io.endPoll()
+  }
   t.equal(started(), 'dabc')
   requestOf('c').end()
   connection.request('!')

@@ -18,7 +18,7 @@ function createKid(shedAfter?: number) {
   const world = {
     setTitle: noop,
     setImmediate: noop,
-    runOnEmptyStack: (work: () => void) => work(),
+    runAtPollEnd: (work: () => void) => work(),
     watch: noop,
     isReadable: () => true,
     now: () => now,

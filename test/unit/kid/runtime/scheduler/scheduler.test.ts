@@ -58,6 +58,7 @@ class ScriptedKid extends World {
       pass: () => this.#advanceTime(io, count),
     }
     actions[action]?.()
+    io.endPoll()
     const statuses = io.statusPipe.bufferedText.trimEnd().split('\n').filter(Boolean)
     io.statusPipe.bufferedText = ''
     const beginEvents = this.guests.flatMap(({ begun }, at) => {
@@ -69,9 +70,7 @@ class ScriptedKid extends World {
   /** Ends the event loop turn, then advances the clock. */
   #advanceTime(world: SimulatedKid['io'], milliseconds: number): void {
     const end = () => {
-      const immediates = world.immediates
-      world.immediates = []
-      for (const immediate of immediates) immediate()
+      while (world.runCheckPhase());
     }
     end()
     this.now += milliseconds
