@@ -103,8 +103,8 @@ const usersOfSocketHandle = new Set([
   'features/serving/apps/system/own-backlog.ts',
   // Only libuv knows how much of a large write a Unix socket has taken.
   'features/serving/sockets/transfer-progress.ts',
-  // Nothing public keeps Node.js from reading past a PROXY header.
-  'features/serving/proxy-protocol/receive.ts',
+  // Nothing public keeps Node.js from reading past a PROXY header, or before an app listens again.
+  'features/serving/sockets/suspend-reading.ts',
   // The list of private members.
   'kid/lifecycle/node-internals.ts',
 ])

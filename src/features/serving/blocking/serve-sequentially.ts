@@ -8,9 +8,9 @@ import {
 import type { ConnectionEvents, Serve } from '../../../kid/runtime/contract.js'
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import { isDrainAbortError, logDrainAbort } from '../../../kid/runtime/handler/drain-abort.js'
-import { runOnEmptyStack } from '../../../kid/runtime/handler/fresh-context.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
+import { runAtPollEnd } from '../../../kid/runtime/loop/poll-end.js'
 import { close, isClientGone, pollPeerState } from '../../../system/descriptors.js'
 import { formatHostPort } from '../../../system/sockets/client-name.js'
 import { enableKeepAlive } from '../../../system/sockets/keep-alive.js'
@@ -78,7 +78,7 @@ export function serveSequentially(
       else closeWithLingering(fd, kid, notifyClosed, offloadedStallMs)
       const queueIndex = waitingStarts.indexOf(runHandler)
       if (queueIndex >= 0) waitingStarts.splice(queueIndex, 1)
-      else if (waitingStarts.length > 0) runOnEmptyStack(startNext)
+      else if (waitingStarts.length > 0) runAtPollEnd(startNext)
       else isBusy = false
     }
     const handleSuccess = () => {

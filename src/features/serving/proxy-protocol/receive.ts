@@ -2,9 +2,11 @@
 
 import { Socket } from 'node:net'
 import { setReadTimeout } from '../../../kid/runtime/handler/after-poll.js'
+import { runAtPollEnd } from '../../../kid/runtime/loop/poll-end.js'
 import { isTrustedPeer, type TrustedProxies } from '../../../options/trusted-networks.js'
 import { close, tryDuplicate } from '../../../system/descriptors.js'
 import { FdWatcher } from '../../../system/watch.js'
+import { streamHandleOf, suspendReading } from '../sockets/suspend-reading.js'
 import { closedEarlyReason, hasSentData, ProxyHeaderReader } from './header-reader.js'
 import type { ProxiedAddresses } from './parse.js'
 
@@ -35,7 +37,7 @@ export async function receiveProxyHeader(
     socket.destroy()
     return { message: `the connection of ${peer} was closed: ${reason}`, mayBeHealthCheck }
   }
-  const { _handle: handle } = socket as Socket & { readonly _handle: StreamHandle | null }
+  const handle = streamHandleOf(socket)
   // After a reset, as in HAProxy's health check, the kernel no longer names the peer. Only a Unix
   // socket lacks the local address too.
   const wasReset = socket.remoteAddress === undefined && socket.localAddress !== undefined
@@ -45,19 +47,11 @@ export async function receiveProxyHeader(
   const reader = new ProxyHeaderReader(handle.fd)
   // The header has nearly always arrived by now.
   let result = reader.read()
-  if (result === 'more') result = await waitForHeader(socket, handle, reader, timeoutMs)
+  if (result === 'more') result = await waitForHeader(socket, handle.fd, reader, timeoutMs)
   if ('refusal' in result) return refuse(result.refusal)
   applyProxiedAddresses(socket, result.addresses)
   shareAddressesWithTlsSockets()
   return 'ok'
-}
-
-/** Undocumented in Node.js: the libuv stream of a socket. */
-interface StreamHandle {
-  readonly fd: number
-  readonly reading?: boolean
-  readStart(): void
-  readStop(): void
 }
 
 type HeaderOutcome = Exclude<ReturnType<ProxyHeaderReader['read']>, 'more'>
@@ -65,17 +59,17 @@ type HeaderOutcome = Exclude<ReturnType<ProxyHeaderReader['read']>, 'more'>
 /** Keeps Node.js from reading meanwhile, because it would take all that has arrived. */
 function waitForHeader(
   socket: Socket,
-  handle: StreamHandle,
+  fd: number,
   reader: ProxyHeaderReader,
   timeoutMs: number,
 ): Promise<HeaderOutcome> {
-  handle.readStop()
+  const resumeReading = suspendReading(socket)
   return new Promise((resolve) => {
     const settle = (outcome: HeaderOutcome) => {
       cancelTimeout()
       stopWatching()
       socket.off('close', check)
-      if (handle.reading && !socket.destroyed) handle.readStart()
+      resumeReading()
       resolve(outcome)
     }
     const check = () => {
@@ -83,7 +77,7 @@ function waitForHeader(
       const result = socket.destroyed ? { refusal: closedEarlyReason } : reader.read()
       if (result !== 'more') settle(result)
     }
-    const stopWatching = watchReadable(handle.fd, check)
+    const stopWatching = watchReadable(fd, check)
     const cancelTimeout = setReadTimeout(() => {
       settle({ refusal: `its PROXY header was not complete within ${timeoutMs} ms` })
     }, timeoutMs)
@@ -101,8 +95,12 @@ const pollIntervalMs = 10
 function watchReadable(fd: number, onReadable: () => void): () => void {
   const copy = tryDuplicate(fd)
   if (copy < 0) {
-    const timer = setInterval(onReadable, pollIntervalMs)
-    return () => clearInterval(timer)
+    let isStopped = false
+    const timer = setInterval(runAtPollEnd, pollIntervalMs, () => isStopped || onReadable())
+    return () => {
+      isStopped = true
+      clearInterval(timer)
+    }
   }
   const watcher = new FdWatcher(copy, onReadable)
   watcher.start()

@@ -11,6 +11,7 @@ import {
   idleAfterMs,
   isIdleConnection,
 } from '../../../../kid/runtime/loop/idle-connections.js'
+import { runAtPollEnd } from '../../../../kid/runtime/loop/poll-end.js'
 import { type PeerState, tryDuplicate } from '../../../../system/descriptors.js'
 import { hasUnsentOutput, readTcpIdleTimes } from '../../../../system/tcp-info.js'
 import { closeWithLingering } from '../../sockets/close-descriptor.js'
@@ -106,8 +107,7 @@ export class AppConnection extends SocketConnection {
     super.onTick()
     if (this.#held !== undefined) {
       if (performance.now() - this.#held.since >= maxResumeWaitMs)
-        // Deferred, so that an exception of the app does not end the kid's poll.
-        process.nextTick(() => this.#deliverHeldData())
+        runAtPollEnd(() => this.#deliverHeldData())
       return
     }
     const { socket } = this

@@ -6,6 +6,7 @@ import type { Server, Socket } from 'node:net'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import { type ServedConnection, slotOf } from '../../../../kid/runtime/contract.js'
 import type { Handler, Kid, KidListener } from '../../../../kid/runtime/handler/handler.js'
+import { runAtPollEnd } from '../../../../kid/runtime/loop/poll-end.js'
 import { drainGraceMs } from '../../../../options/request-limits.js'
 import { type HttpLimits, resolveHttpLimits } from '../../http/limits/limits.js'
 import { attachServer } from '../../http/server/attach.js'
@@ -13,6 +14,7 @@ import { serverHooks } from '../../http/server/server-hooks.js'
 import { isHttpServer, isTlsServer } from '../../http/server/server-kinds.js'
 import type { ConnectionSocket } from '../../sockets/connection-socket.js'
 import { createDebugLogger, type HandlerConfig } from '../../sockets/socket-connection.js'
+import { suspendReading } from '../../sockets/suspend-reading.js'
 import { AppConnection } from './app-connection.js'
 import { publishSocketDiagnostics } from './diagnostics-channels.js'
 import type { ListenerAddress } from './listener-claims.js'
@@ -112,11 +114,17 @@ export class ConnectionRouter {
     const listeningServer = this.serverForListener(kid.listener)
     if (listeningServer !== undefined)
       return this.#emitConnection(socket, kid, listeningServer.server)
+    return this.#passToNextServer(socket, kid)
+  }
+
+  async #passToNextServer(socket: ConnectionSocket, kid: Kid): Promise<unknown> {
+    // Buffered input would precede the immediates of the app's listener.
+    const resumeReading = suspendReading(socket)
+    if (!(await this.waitForRelisten())) return void socket.destroy()
+    await new Promise<void>(runAtPollEnd)
+    resumeReading()
     // The next server may be closed again at once, because many apps probe a port first.
-    return this.waitForRelisten().then((isListening) => {
-      if (isListening) return this.#passToServer(socket, kid)
-      return void socket.destroy()
-    })
+    return this.#passToServer(socket, kid)
   }
 
   #emitConnection(socket: ConnectionSocket, kid: Kid, server: Server): void {

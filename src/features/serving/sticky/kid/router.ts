@@ -301,7 +301,8 @@ export class SessionRouter implements RequestRouter {
       onFailure: (level, reason) => this.#logFailure(level, reason),
       serveLocally: () => {
         untrack()
-        serveHere()
+        // A relay gives up in a timer, or when its tunnel closes.
+        this.#kid.loop.deferStarts(serveHere)
       },
     }
   }

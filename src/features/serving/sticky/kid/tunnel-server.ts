@@ -4,7 +4,7 @@
  */
 
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
-import { runOnEmptyStack } from '../../../../kid/runtime/handler/fresh-context.js'
+import { runAtPollEnd } from '../../../../kid/runtime/loop/poll-end.js'
 import { accept, close, read, shouldRetryRead } from '../../../../system/descriptors.js'
 import { FdWatcher } from '../../../../system/watch.js'
 import type { RelaySockets } from '../system/relay-sockets.js'
@@ -94,9 +94,9 @@ export class TunnelServer {
   #acceptTunnels(listener: FdWatcher, maxCount = maxAcceptsPerTurn): void {
     for (let count = 0; count < maxCount && listener === this.#listener; count++) {
       const fd = accept(listener.fd)
-      // The listener has the context of the request that began this kid's first session.
-      if (fd >= 0)
-        receiveClientInfo(fd, (info) => runOnEmptyStack(() => this.#adoptTunnel(fd, info)))
+      // The listener has the context of the request that began this kid's first session, and
+      // the check of its file calls this from a timer.
+      if (fd >= 0) receiveClientInfo(fd, (info) => runAtPollEnd(() => this.#adoptTunnel(fd, info)))
       else if (shouldRetryRead(fd)) return
       else {
         listener.stop()

@@ -15,6 +15,7 @@ import { isReadable, peek } from '../../../../../src/system/descriptors.js'
 import { FakeClock, runTurns } from '../../../../support/harness/fake-clock.js'
 import { waitUntil, withTimeout } from '../../../../support/harness/processes.js'
 import { socketPath } from '../../../../support/harness/test-server.js'
+import { failsWith, fakeCalls } from '../../../system/fakes.js'
 import { connectPair } from '../../socket-pair.js'
 import { ipv4Bytes, version2Header, withChecksum } from './headers.js'
 
@@ -241,6 +242,18 @@ test('PROXY protocol: a header that has arrived is read before a late timeout fi
   t.equal(await outcome, 'ok')
   await runTurns()
   t.notOk(socket.destroyed)
+})
+
+test('PROXY protocol: without a spare descriptor, a late header is still read in a poll phase', async (t) => {
+  const { socket, peer } = connectPair(t)
+  fakeCalls(t, { duplicate: failsWith('EMFILE') })
+  const outcome = receiveProxyHeader(socket, parseTrustedProxies(['unix']))
+  peer.write(`${tcp4Header}hello`)
+  t.equal(await outcome, 'ok')
+  const events: string[] = []
+  setImmediate(() => events.push('immediate'))
+  await once(socket, 'data')
+  t.strictSame(events, ['immediate'])
 })
 
 test('PROXY protocol: an untrusted peer is closed without being read', async (t) => {

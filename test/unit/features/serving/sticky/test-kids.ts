@@ -95,6 +95,7 @@ export function createKids(t: Test) {
       },
       service: { httpKindOfListener: (at: object) => (at === listener ? 'plain' : undefined) },
       sendStatus: (status: unknown) => seen.statuses.push(status),
+      loop: { deferStarts: (requestSlot: () => void) => requestSlot() },
       connections: {
         openConnections: new Set<object>(),
         parking: {
