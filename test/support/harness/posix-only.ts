@@ -10,6 +10,8 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
     /^a new client and one that is kept are served in turns/,
     /^blocking: with several slots, a kid accepts a batch/,
     /^standing order, a blocking handler: the next connection is accepted without a new order/,
+    // Two kids get standing orders only if two clients are known to wait.
+    /^order of events: (a handler|an app) with (8 slots|client limits)/,
   ],
   'the time when data has come (TCP_INFO)': [
     /^a request that (waits|has waited) behind one that blocks/,
@@ -27,6 +29,7 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
     // The time between a request and its FIN shows that the client has given up.
     /^SCGI with blocking (on|off): kid\.gone fires for a FIN well after/,
     /^newest-first mode(?!, HTTP\/2)/,
+    /^order of events: (in newest-first mode|a parked TCP connection)/,
   ],
   'the round-trip time of a client (TCP_INFO)': [
     /^keep-alive: an exported function gets the long timeout/,
