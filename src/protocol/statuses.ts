@@ -56,6 +56,9 @@ export type Status =
 /** The text of `awaits` for an HTTP request, which the parent can name from the scoreboard. */
 export const AWAITS_REQUEST = 'a request'
 
+/** The same for a connection whose protocol the kid does not know, and which may never end. */
+export const AWAITS_TCP_CLIENT = 'a TCP client'
+
 /**
  * The `leaving` reason of an app that has closed its last server or disconnected from the
  * cluster.

@@ -1,6 +1,6 @@
 /** Reports what one copy waits for before its drain: see core/kids/predrain.ts. */
 
-import { AWAITS_REQUEST } from '../../protocol/statuses.js'
+import { AWAITS_REQUEST, AWAITS_TCP_CLIENT } from '../../protocol/statuses.js'
 import type { ParentView } from '../loop/parent-view.js'
 import type { ServerLifecycle } from './lifecycle.js'
 import { describePredrain, type PredrainStatus } from './predrain-text.js'
@@ -23,9 +23,12 @@ export function readPredrainStatus(parent: ParentView | undefined): PredrainStat
 export function reportPredrain({ parent, reporter }: ServerLifecycle): void {
   const status = readPredrainStatus(parent)
   if (status === undefined) return
-  const isReload = parent?.state.rollout !== undefined
-  const hint = isReload ? '; reload --force drains it now, while new clients wait' : ''
-  const message = `${describePredrain(status)}${hint}`
+  const parts = [describePredrain(status)]
+  if (status.awaits === AWAITS_TCP_CLIENT)
+    parts.push('a SIGTERM listener can close long-lived connections in that drain')
+  if (parent?.state.rollout !== undefined)
+    parts.push('reload --force drains it now, while new clients wait')
+  const message = parts.join('; ')
   reporter.logger.info({ event: 'kid.predraining', kid: status.kid }, message)
   reporter.emit('slowStart', { kid: undefined, message })
 }

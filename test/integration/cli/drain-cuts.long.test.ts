@@ -36,7 +36,11 @@ test("stop command: prints that an app's signal listener has exceeded stopTimeou
   await run.end(t)
 })
 
-for (const flags of [[], ['--reload-step', '0']]) {
+// Without --force, one copy would wait for the request before its drain.
+for (const [flags, reloadFlags, skipReason] of [
+  [[], [], 'the reload saw no request that it can judge'],
+  [['--reload-step', '0'], ['--force'], 'the reload was forced'],
+] as const) {
   test(`reload command: names a running request, its time and the flag, once ${flags}`, async (t) => {
     const options = { env: { XDG_RUNTIME_DIR: shortTempDirectory(t) } }
     const streams = fixture('listening/streams.js')
@@ -47,14 +51,14 @@ for (const flags of [[], ['--reload-step', '0']]) {
     // For 2 s a request counts as traffic, and the reload's check may or may not include it.
     await letTimePass(2_500)
     const [oldKid] = childPids(run.pid)
-    const reload = new CliRun(t, ['reload', '--pid', `${run.pid}`], options)
+    const reload = new CliRun(t, ['reload', ...reloadFlags, '--pid', `${run.pid}`], options)
     await waitUntil(() => reload.stderr.includes('--leave-timeout'), 'the notice')
     // Ends the old kid, for which a reload with `reloadStep: 0` waits.
     process.kill(oldKid as number, 'SIGKILL')
     t.equal(await reload.end(t), 0)
     t.match(reload.stderr, /^preforkd: old kid 1 has 5\d\d s left to finish POST \/600000\n/)
     t.equal(reload.stderr.split('POST').length, 2)
-    t.match(reload.stdout, /was not checked: the reload saw no request that it can judge\n/)
+    t.match(reload.stdout, `was not checked: ${skipReason}\n`)
     await client.drop()
     await run.stop(t)
   })

@@ -7,6 +7,7 @@ import { Traffic } from '../../support/clients/traffic.js'
 import { DeployDirectory, ServerUnderLoad } from '../../support/harness/deploy.js'
 import { signal, waitForNewParent, waitUntil } from '../../support/harness/processes.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
+import { startSite } from './app-releases.js'
 import { type OneCopySite, oneCopyApp, startOneCopy } from './one-copy-site.js'
 
 /** No test reaches this timeout, so a wait that ends has ended for another reason. */
@@ -68,6 +69,22 @@ const tests: Record<string, (t: Test) => Promise<void>> = {
     site.release()
     t.equal((await response).status, 200)
     await site.run.logged(/leaves: maxAge/)
+    await site.stop()
+  },
+
+  'the notice about a TCP client advises a SIGTERM listener': async (t) => {
+    const heartbeat = `require('node:net').createServer((socket) => {
+      const timer = setInterval(() => socket.write('beat'), 50)
+      socket.on('error', () => {}).on('close', () => clearInterval(timer)).resume()
+    }).listen(port, '127.0.0.1')`
+    const site = await startSite(t, heartbeat, [...endlessWait, '--reload-check', 'off'])
+    const client = site.run.client({ timeout: Number.POSITIVE_INFINITY })
+    await client.waitFor(/beat/)
+    const reload = site.startCommand('reload')
+    await reload.waitForOutput('--force')
+    t.match(reload.stderr, /kid 1 waits for a TCP client; .*; a SIGTERM listener can close/)
+    await client.drop()
+    t.equal(await reload.end(t), 0)
     await site.stop()
   },
 

@@ -117,7 +117,7 @@ function releaseLines({ release, canary, now }: ShownReport): StatusLine[] {
 export function formatCanaryHeadline(canary: CanaryReport, now: number): string {
   const { since, durationMs } = canary
   const subject = `generation ${canary.new.generation}`
-  if (since === undefined) return `${subject} is starting`
+  if (since === undefined) return `${subject} is not up yet`
   if (durationMs === 0 || now > since + durationMs) {
     const age = `${formatDuration(now - since, 'short')} of at most ${formatDuration(Math.max(durationMs, maxCheckDurationMs), 'short')}`
     return `${subject} is being checked on real traffic, for ${age}`

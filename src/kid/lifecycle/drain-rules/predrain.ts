@@ -6,7 +6,7 @@
 
 import { drainGraceMs } from '../../../options/request-limits.js'
 import { URGENT_DRAIN_GRACE_MS } from '../../../protocol/drain-deadline.js'
-import { AWAITS_REQUEST } from '../../../protocol/statuses.js'
+import { AWAITS_REQUEST, AWAITS_TCP_CLIENT } from '../../../protocol/statuses.js'
 import type { ConnectionFacts } from './facts.js'
 import { holdsDrain, workScopeUntil } from './obstacles.js'
 import { identityOf, isAwaitedWork, type PendingItem } from './pending-items.js'
@@ -84,7 +84,7 @@ function findObstacle(drain: Drain, predrain: Predrain): string | undefined {
   for (const each of predrain.connections.keys()) {
     if (!isAwaited(drain, predrain, each)) predrain.connections.delete(each)
     else if (each.isAwaitingRequest) return 'an idle connection'
-    else return each.isRaw ? 'a TCP client' : AWAITS_REQUEST
+    else return each.isRaw ? AWAITS_TCP_CLIENT : AWAITS_REQUEST
   }
   // The work of the last request has ended with it, after the last poll.
   if (hadConnections) forgetEndedWork(drain, predrain)

@@ -188,7 +188,10 @@ test('list command: has a row for each server, with its last crash shortened', a
 })
 
 test('canary report: the headline shows the stage, and the table compares the two releases', async (t) => {
-  t.equal(formatCanaryHeadline(canaryReport({ since: undefined }), now), 'generation 2 is starting')
+  t.equal(
+    formatCanaryHeadline(canaryReport({ since: undefined }), now),
+    'generation 2 is not up yet',
+  )
   t.match(
     formatCanaryHeadline(canaryReport({ durationMs: 0 }), now),
     /is being checked on real traffic, for 10s of at most 30s$/,
