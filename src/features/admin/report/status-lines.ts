@@ -117,7 +117,7 @@ function releaseLines({ release, canary, now }: ShownReport): StatusLine[] {
 export function formatCanaryHeadline(canary: CanaryReport, now: number): string {
   const { since, durationMs, movedClientsAt } = canary
   const subject = `generation ${canary.new.generation}`
-  if (since === undefined) return `${subject} is starting`
+  if (since === undefined) return `${subject} is not up yet`
   const formatAge = (beganAt: number, maxMs: number) =>
     `${formatDuration(now - beganAt, 'short')} of at most ${formatDuration(maxMs, 'short')}`
   if (movedClientsAt !== undefined)
