@@ -22,6 +22,7 @@ export function settingsWith(changes: Partial<CoreSettings> = {}): CoreSettings 
     runsHandler: false,
     runsApp: false,
     mayHavePendingWork: false,
+    runsTcpHandler: false,
     hasExplicitAcceptTimeout: changes.acceptTimeout !== undefined,
     hasExplicitPickOption: changes.pick !== undefined,
     hasExplicitShedAfter: changes.shedAfter !== undefined,
