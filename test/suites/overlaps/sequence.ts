@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isKidUp } from '../../../src/features/admin/report/health.js'
 import type { ServerReport } from '../../../src/features/admin/report/report.js'
-import { Connection, sendRequest } from '../../support/clients/http.js'
+import { Connection, type HttpResult, sendRequest } from '../../support/clients/http.js'
 import { isAlive, killAll, letTimePass, waitUntil } from '../../support/harness/processes.js'
 import { cliPath, fixture, TestProcess } from '../../support/harness/test-process.js'
 import { Random } from '../explore/random.js'
@@ -155,7 +155,8 @@ class Site {
   /** Checks that the server has recovered, and that a stop leaves no process. */
   async finish(): Promise<void> {
     await this.settle()
-    await this.#post('/stop')
+    const { failed, status, text } = await this.#post('/stop')
+    if (status !== 200) throw new Error(`the last stop has failed (${failed ?? status}): ${text}`)
     await waitUntil(() => this.#livePids().length === 0, 'the end of the server')
   }
 
@@ -195,8 +196,8 @@ class Site {
     return phase === 'running' && isUp && !reloading && predrain === undefined
   }
 
-  async #post(path: string): Promise<void> {
-    await sendRequest(this.#controlSocket, { method: 'POST', path })
+  #post(path: string): Promise<HttpResult> {
+    return sendRequest(this.#controlSocket, { method: 'POST', path })
   }
 
   #livePids(): number[] {
