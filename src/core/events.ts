@@ -180,6 +180,8 @@ export type Event =
   | { type: 'parkAfterPredrain' }
   /** The present kids drain without that wait, because their replacement is urgent. */
   | { type: 'skipPredrain' }
+  /** A reload, rollback or upgrade has ended, and the kids that it has left may wait again. */
+  | { type: 'changeEnded' }
   /** An upgrade has begun to start a new parent, or has ended. */
   | { type: 'upgrading'; on: boolean }
   /**

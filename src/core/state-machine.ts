@@ -176,6 +176,10 @@ const eventHandlers: {
   skipPredrain({ state }) {
     for (const kid of state.kids.values()) kid.mayPredrain = false
   },
+  changeEnded({ state }) {
+    for (const kid of state.kids.values())
+      if (kid.replaceReason === '') kid.mayPredrain = state.settings.runsApp
+  },
   upgrading({ state }, { on }) {
     state.isUpgrading = on
     state.isParkPending &&= on

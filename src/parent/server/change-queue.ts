@@ -35,9 +35,17 @@ export class ChangeQueue {
   #afterReloadCallbacks: (() => void)[] = []
 
   readonly #onChangeQueuedBehindReload: () => void
+  readonly #onChangeEnded: () => void
 
-  /** `onChangeQueuedBehindReload` is called when another change has to wait for a reload. */
-  constructor(onChangeQueuedBehindReload: () => void = () => {}) {
+  /**
+   * `onChangeQueuedBehindReload` is called when another change has to wait for a reload, and
+   * `onChangeEnded` after each change, before the next one starts.
+   */
+  constructor(
+    onChangeQueuedBehindReload: () => void = () => {},
+    onChangeEnded: () => void = () => {},
+  ) {
+    this.#onChangeEnded = onChangeEnded
     this.#onChangeQueuedBehindReload = onChangeQueuedBehindReload
   }
 
@@ -147,6 +155,7 @@ export class ChangeQueue {
     request.done.settle(error, result)
     if (this.#currentRequest !== request) return
     this.#currentRequest = undefined
+    this.#onChangeEnded()
     this.markOptionsApplied()
     this.#startNextRequest()
   }

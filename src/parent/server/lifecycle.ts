@@ -76,7 +76,10 @@ export class ServerLifecycle {
   parent: Parent | undefined
   readonly reporter: Reporter
   /** The queue of all reloads, and of a service's upgrades. */
-  readonly changeQueue = new ChangeQueue(() => this.parent?.dispatch({ type: 'reloadQueued' }))
+  readonly changeQueue = new ChangeQueue(
+    () => this.parent?.dispatch({ type: 'reloadQueued' }),
+    () => this.parent?.dispatch({ type: 'changeEnded' }),
+  )
   readonly startupExits = new StartupExitTracker()
   readonly socketPlaceholders = new SocketPlaceholders()
   readonly leftoverPipes = new LeftoverPipes((kid) =>

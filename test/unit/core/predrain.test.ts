@@ -111,6 +111,10 @@ testScripts({
     kid1 dies exitCode=0: gone kid1; turn: spawn kid2;
     kid2 sends idle slots=1 supports=pings: up kid2, reloaded; reload + turn: ${isAsked('kid2')}`,
   ],
+  'predrain: a kid that has survived a failed urgent change waits again': [
+    oneCopy,
+    `${isUp}; changeIsUrgent + changeEnds + reload + turn: ${isAsked('kid1')}`,
+  ],
   'predrain: a kid that is paused by an inspection drains at once': [
     oneCopy,
     `${isUp}; kid1 inspectionBegins; reload + turn: ${drains('reload')}`,

@@ -121,6 +121,7 @@ const eventByVerb: Readonly<Record<string, (phrase: Phrase, scenario: Scenario) 
   upgradeBegins: () => ({ type: 'upgrading', on: true }),
   upgradeNeedsExit: () => ({ type: 'parkAfterPredrain' }),
   upgradeFails: () => ({ type: 'upgrading', on: false }),
+  changeEnds: () => ({ type: 'changeEnded' }),
   changeIsUrgent: () => ({ type: 'skipPredrain' }),
   handOverToNewParent: () => ({ type: 'handOver' }),
 
