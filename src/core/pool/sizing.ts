@@ -56,7 +56,8 @@ export function adjustPoolSize(
   const { state } = step
   if (!state.pool.hasEverBeenUp && !superviseFirstStart(step, backlogLengths)) return false
   reportIfAllKidsFinished(step)
-  if (spawnCanary(step) || step.hasRejectedRelease || isPoolHeldForMove(state)) return true
+  if (spawnCanary(step) || step.hasRejectedRelease || isPoolHeldForMove(step, unservedCount))
+    return true
   if (!isFrozen(state)) return sizeRunningPool(step, unservedCount)
   if (state.pool.thawsOnStart && state.rollout === undefined) spawnProbeKid(step, unservedCount)
   return false

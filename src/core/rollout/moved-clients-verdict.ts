@@ -47,19 +47,26 @@ export function judgeMovedClients(input: MoveVerdictInput): CanaryDecision {
     if (candidate.failed >= minErrorsWithoutSuccess) return 'failures'
   }
   if (isRestarting && !crashesAgain) return 'wait'
-  if (isOutOfTime || (isSettled && hasServedClient)) return 'deploy'
+  if (isOutOfTime || (isSettled && (hasServedClient || hasHadOutage(old)))) return 'deploy'
   const isOver = isSettled || ageMs >= defaultCheckDurationMs
   return isOver && (!isFailing(candidate) || isOutage(input)) ? 'deploy' : 'wait'
 }
 
 function doesOldReleaseServe({ old, areOldKidsFull, ageMs }: MoveVerdictInput): boolean {
-  if (old.crashes > 0) return false
+  if (old.crashes > 0 || hasHadOutage(old)) return false
   // A full pool cannot be tested. The connections that fill it count once an outage had time to end.
   if (old.connections === 0) return areOldKidsFull && ageMs >= maxCheckDurationMs
   return failureRateOf(old) < 1 / 2
 }
 
-/** A single failure of the old release is not enough: it may be that of a stray client. */
+/**
+ * By then the new release gets no more clients, so the old one would get the credit for the end of
+ * an outage. A single failure is not enough: it may be that of a stray client.
+ */
+function hasHadOutage(old: MoveCounts): boolean {
+  return old.failed > 1 && isFailing(old)
+}
+
 function isOutage({ candidate, old }: MoveVerdictInput): boolean {
   const failsAlike = failureRateOf(candidate) <= failureRateOf(old) + failureRateMargin
   return old.crashes > 0 || (old.failed >= minErrorsWithoutSuccess && failsAlike)

@@ -10,7 +10,7 @@ import { isPoolMember } from '../kids/pool-indexes.js'
 import { drainKid } from '../kids/termination.js'
 import type { CoreSettings } from '../settings.js'
 import type { State } from '../state.js'
-import { type Step, scheduleTurn } from '../step.js'
+import { isDueOrScheduleTurn, type Step, scheduleTurn } from '../step.js'
 import { kidsOfNewGeneration } from './canary-kids.js'
 import type { Canary, ClientMove } from './canary-record.js'
 import { noConnections } from './connection-evidence.js'
@@ -27,6 +27,9 @@ import {
 } from './verdict.js'
 
 type Release = 'candidate' | 'old'
+
+/** A release that fails every connection usually does so sooner. */
+const minKeptConnectionMs = 500
 
 /**
  * The old kid whose clients a check of a release with `settings` would move: the busiest. It is
@@ -97,10 +100,21 @@ export function findKidForMovedClients({ state, now }: Step): Kid | undefined {
 
 /**
  * Whether the pool must keep its size until the verdict. After a deploy in place, a kid that
- * replaced the drained one would run the new code as the old release.
+ * replaced the drained one would run the new code as the old release. So it grows only for clients
+ * that no kid has room for, while the new release keeps those that it has.
  */
-export function isPoolHeldForMove(state: State): boolean {
-  return state.rollout?.canary?.move !== undefined && listServingOldKids(state).length > 0
+export function isPoolHeldForMove(step: Step, unservedCount: number): boolean {
+  const { state } = step
+  if (state.rollout?.canary?.move === undefined) return false
+  const oldKids = listServingOldKids(state)
+  if (oldKids.length === 0) return false
+  const newKids = kidsOfNewGeneration(state).filter(isServing)
+  if (unservedCount === 0 || newKids.length === 0 || ![...oldKids, ...newKids].every(isFull))
+    return true
+  const lastAcceptAt = Math.max(
+    ...newKids.flatMap((kid) => kid.activeBatches.map(({ startedAt }) => startedAt)),
+  )
+  return !isDueOrScheduleTurn(step, lastAcceptAt + minKeptConnectionMs)
 }
 
 /** Computes the verdict on moved clients, and schedules a turn for when time may change it. */

@@ -292,7 +292,7 @@ function movedClientsViolations(before: State, effects: readonly Effect[], after
   const hasPoolSpawn = effects.some(
     (effect) => effect.type === 'spawn' && !after.kids.get(effect.kid)?.isCanary,
   )
-  if (hasPoolSpawn && (isRejected || oldKids.length > 0))
+  if (hasPoolSpawn && (isRejected || !oldKids.every(isFull)))
     violations.push('no kid joins the pool before it can be frozen')
   if (move !== undefined && earlierMove === undefined && oldKids.length === 0)
     violations.push('a check never drains the last old kid')

@@ -58,7 +58,8 @@ test('judgeMovedClients: a release fails only if it serves nobody and the old on
     ['an outage', { old: counts(5, 5), ...busy }, 'deploy'],
     ['the first old connection fails', { old: counts(1, 1) }, 'wait'],
     ['the old release fails half', { old: counts(10, 5), ...late }, 'deploy'],
-    ['the old release fails less than half', { old: counts(11, 5) }, 'failures'],
+    ['an outage that has ended meanwhile', { old: counts(11, 5) }, 'deploy'],
+    ['the old release fails now and then', { old: counts(100, 2) }, 'failures'],
     ['one crash under clients', { candidate: counts(3, 0, 1) }, 'crashes'],
     ['one crash without clients', { candidate: counts(0, 0, 1) }, 'deploy'],
     ['one crash, and the next kid serves', { candidate: counts(6, 0, 1), ...served }, 'deploy'],
@@ -276,6 +277,14 @@ test('moved clients: old kids take the clients that the new kid has no slot for'
   server.connect(3)
   server.advance(10)
   t.strictSame([server.countClientsOf(2), server.countClientsOf(1)], [3, 6])
+})
+
+test('moved clients: a full pool grows for waiting clients once the new kid keeps its own', async (t) => {
+  const server = duringMove({}, { slots: 1, ...elastic, minSpare: 0, maxKids: 12 })
+  server.connect(3)
+  server.advance(1_000)
+  t.ok(server.state.rollout?.canary?.move, 'the check still runs')
+  t.equal(server.countClientsOf(1) + server.countClientsOf(2), 9)
 })
 
 test('moved clients: clients wait for a late new kid for 3 s, which is no fault of the listener', async (t) => {
