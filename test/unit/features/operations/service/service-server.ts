@@ -50,6 +50,7 @@ export class ServiceServer extends ScriptedServer {
       return []
     },
     reportInvalidOptions: (reason: string) => this.record('rejected', reason),
+    hurryRunningChange: () => {},
     restartKids: () => this.record('restartKids'),
   }
 

@@ -238,7 +238,7 @@ test('Upgrade: is refused under a supervisor, as process 1, and with upgrade off
 
 for (const [reloadStep, timeoutMs] of [
   [1, 25_000],
-  [0, 32_000],
+  [0, 39_000],
 ] as const) {
   test(`Upgrade: with reloadStep ${reloadStep}, gives up after ${timeoutMs} ms`, async (t) => {
     const { clock, server, begin } = createUpgrade(t, { reloadStep, leaveTimeout: 7_000 })

@@ -43,7 +43,7 @@ function becomeWorker(t: Test) {
     drain: {
       waitUntil: (isDone: () => boolean) => waitUntil(isDone, 'the end of the step'),
       pollNow() {},
-      onSignal: () => calls.push('closes streams'),
+      onPrimarySignalled: () => calls.push('closes streams'),
     },
     beforeShutdownSignal: async (_hasHandler: boolean) => {},
   }
