@@ -90,7 +90,7 @@ export class DrainSequence {
   /** Keeps serving until the present connections and work have ended, and then drains. */
   predrain(timeoutMs: number): void {
     const { connections, loop } = this.#kid
-    connections.parking.closeAfterResponses()
+    connections.parking.beginPredrain()
     loop.beforeOrder = () => this.#dispatch({ type: 'order' })
     this.#dispatch({ type: 'predrain', timeoutMs })
   }
@@ -249,6 +249,8 @@ export class DrainSequence {
         return kid.service?.onBlockingClients?.()
       case 'markTimers':
         return this.#facts.useWork((work) => work.beforeListeners?.())
+      case 'cancelIntervals':
+        return this.#facts.useWork((work) => work.cancelIntervals?.())
       case 'stopUnit':
         return this.#reportEnd(this.#stopUnit())
       case 'closeApp':

@@ -109,10 +109,14 @@ export class DrainingConnection implements ConnectionFacts {
     return fd === undefined && isAlone && lastWork.isSafe === true
   }
 
-  /** The last request of an HTTP/2 session, while it runs. */
-  get latestStream(): object | undefined {
-    const { activity, lastWork } = this.connection
-    return activity?.isSequential === false && lastWork?.state === 'runs' ? lastWork : undefined
+  /** The running requests of an HTTP/2 session. Undefined for any other connection. */
+  get streams(): object[] | undefined {
+    const streams = this.connection.activity?.streams
+    return streams && [...streams]
+  }
+
+  get acceptedAt(): number {
+    return this.connection.acceptedAt
   }
 
   /** For how long its client has waited for a result without any traffic. A session may do that. */

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
+import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { type Test, test } from 'tap'
@@ -54,6 +54,10 @@ const stops: Record<string, [env: NodeJS.ProcessEnv, outcome: string[], flags?: 
     { WORK: 'child', DELAY_MS: '7000', TEARDOWN: 'none' },
     ['teardown', 'stored'],
   ],
+  'an interval does not run after teardown, while the kid stays for other work': [
+    { WORK: 'child', DELAY_MS: '7000', TEARDOWN: 'leaves an interval' },
+    ['teardown', 'stored'],
+  ],
   'teardown ends a helper, and its own timer is not awaited': [
     { WORK: 'helper', TEARDOWN: 'ends the helper' },
     ['teardown'],
@@ -96,6 +100,17 @@ test('handler work', async (t) => {
       await run.stop(t)
       t.strictSame(outcomeOf(run), outcome)
     })
+
+  void t.test("handler stop: an idle client of the handler's own server is no work", async (t) => {
+    const run = await start(t, { WORK: 'none', HAS_OWN_SERVER: '1' })
+    t.equal(await run.exchange(), 'ok')
+    const port = Number(run.lines(/^own port/)[0]?.split(' ')[2])
+    const scraper = connect(port, '127.0.0.1').on('error', () => {})
+    t.teardown(() => scraper.destroy())
+    await once(scraper, 'data')
+    await run.stop(t)
+    t.strictSame(outcomeOf(run), [])
+  })
 
   void t.test('handler stop: an upload that is piped through gzip is complete', async (t) => {
     const FILE = join(shortTempDirectory(t), 'upload.gz')

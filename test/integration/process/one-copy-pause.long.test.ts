@@ -7,6 +7,7 @@ import { type AddressInfo, createServer as createTcpServer, type Server } from '
 import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
 import { Connection, fetchBody, sendRequest } from '../../support/clients/http.js'
+import { portOf } from '../../support/clients/tcp.js'
 import { letTimePass, waitUntil } from '../../support/harness/processes.js'
 import { CliRun, fixture } from '../../support/harness/run.js'
 import { unexpectedWarnings } from '../../support/harness/unexpected-warnings.js'
@@ -106,12 +107,15 @@ test('one copy', async (t) => {
   })
 
   void t.test('one copy: a GET whose client has gone holds nobody up', async (t) => {
-    const { run, reloadUntil } = await startCopy(t)
+    const { run, address, begin, reloadUntil, warnings } = await startCopy(t)
+    await begin('/hold')
+    await reloadUntil(waiting)
     const client = run.client({ send: 'GET /hang HTTP/1.1\r\nHost: a\r\n\r\n' })
     await run.logged(/^got \/hang/)
     await client.drop()
-    await reloadUntil(reloaded)
-    t.strictSame(run.lines(waiting), [])
+    await fetchBody(address, '/release')
+    await run.logged(reloaded)
+    t.strictSame(warnings(), [])
     await run.stop(t)
   })
 
@@ -187,20 +191,24 @@ test('one copy', async (t) => {
     await run.stop(t)
   })
 
-  void t.test('one copy: a later HTTP/2 request on an old session is not overdue', async (t) => {
-    const copy = await startCopy(t, { PROTOCOL: 'http2' }, '--leave-timeout 8s')
-    const session = connect(`http://127.0.0.1:${copy.address.port}`).on('error', () => {})
-    t.teardown(() => session.destroy())
-    const post = (path: string) =>
-      session.request({ ':method': 'POST', ':path': path }).on('error', () => {})
-    post('/hang').end()
-    await copy.run.logged(/^got \/hang/)
-    await copy.reloadUntil(waiting)
-    const later = post('/upload')
-    await copy.run.logged(/^kid 1 leaves/)
-    await letTimePass(500)
-    t.equal(await text(later.end()), copy.oldPid)
-    await copy.run.logged(reloaded)
-    await copy.run.stop(t)
-  })
+  void t.test(
+    'one copy: an old HTTP/2 session serves on, and its later request is not overdue',
+    async (t) => {
+      const copy = await startCopy(t, { PROTOCOL: 'http2' }, '--leave-timeout 8s')
+      const session = connect(`http://127.0.0.1:${portOf(copy.run)}`).on('error', () => {})
+      t.teardown(() => session.destroy())
+      const post = (path: string) =>
+        session.request({ ':method': 'POST', ':path': path }).on('error', () => {})
+      post('/hang').end()
+      await copy.run.logged(/^got \/hang/)
+      await copy.reloadUntil(waiting)
+      for (const path of ['/first', '/second']) t.equal(await text(post(path).end()), copy.oldPid)
+      const later = post('/upload')
+      await copy.run.logged(/^kid 1 leaves/)
+      await letTimePass(500)
+      t.equal(await text(later.end()), copy.oldPid)
+      await copy.run.logged(reloaded)
+      await copy.run.stop(t)
+    },
+  )
 })

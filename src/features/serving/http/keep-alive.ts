@@ -116,6 +116,7 @@ export class KeepAlive {
     // Measuring prompts the parent and adapts the proxy limit, so skip it if the result is known.
     const reason = closeReason(slot, limits.keepAliveTimeout === 0)
     if (reason !== undefined) return reason
+    if (slot.parking.isPredraining) return 'drain'
     // Keep-alive did not cause the wait of a connection's first request.
     const waitedMs = this.#isFirstRequest ? 0 : slot.measureWaitMs(now)
     if (waitedMs >= longWaitMs) return 'longWait'

@@ -1,8 +1,10 @@
 /** Tracks the pending work of a handler module, as for an app. */
 
+import { Socket } from 'node:net'
 import type { KidService } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import { addressOfDescriptor } from '../../../system/sockets/socket-name.js'
+import { findReferencedHandles } from './handles.js'
 import { PendingWork } from './work.js'
 
 /** Starts to track before `loadHandler`, because an import may open connections already. */
@@ -14,7 +16,7 @@ export async function withPendingWork(
   if (settings.waitForWork === 'off') return loadHandler()
   const addresses = listeners.map(({ fd }) => addressOfDescriptor(fd))
   const ports = addresses.flatMap((address) => ('port' in address ? address.port : []))
-  const work = new PendingWork(kid, new Set(ports))
+  const work = new PendingWork(kid, { has: (port) => ports.includes(port) || hasOwnClientOn(port) })
   const service = await loadHandler()
   // The requests of a warm-up come before the kid is up, and are no clients.
   let awaitsFirstClient = false
@@ -32,4 +34,12 @@ export async function withPendingWork(
     isWorking: () => work.isWorking(),
     pendingWork: () => (kid.isUp ? work : undefined),
   }
+}
+
+/** A server of the handler's own, as for metrics, has written last to each of its idle clients. */
+function hasOwnClientOn(port: number): boolean {
+  return [...findReferencedHandles()].some(
+    (each) =>
+      each instanceof Socket && Boolean(Reflect.get(each, 'server')) && each.localPort === port,
+  )
 }

@@ -61,10 +61,13 @@ export class OutboundRequests {
     )
   }
 
-  /** The sockets whose request continues a loop from the startup. */
-  get socketsOfLoops(): Socket[] {
-    return this.#pendingRequests([]).flatMap(([request, socket]) =>
-      this.#loops.has(request) ? socket : [],
+  /** The HTTP/1 request on each socket, and whether it continues a loop from the startup. */
+  describeBySocket(): Map<Socket, { readonly request: object; readonly isLoop: boolean }> {
+    return new Map(
+      this.#pendingRequests([]).map(([request, socket]) => [
+        socket,
+        { request, isLoop: this.#loops.has(request) },
+      ]),
     )
   }
 

@@ -25,20 +25,23 @@ interface Connection {
   readonly localPort?: number
   /** Set if only TCP_INFO shows that a response may come. */
   readonly write?: UnansweredWrite | undefined
-  /** Its HTTP request continues a loop from the startup. */
+  /** Its HTTP/1 request, and whether that continues a loop from the startup. */
+  readonly request?: object
   readonly isLoop?: boolean
 }
 
+/** The local ports whose connections are those of clients. More may be added later. */
+export type ListeningPorts = Pick<ReadonlySet<number>, 'has'>
+
 export class AwaitedResponses {
-  /** The ports on which the app listens. More may be added later. */
-  readonly #listeningPorts: ReadonlySet<number>
+  readonly #listeningPorts: ListeningPorts
   readonly #sockets = new OutboundSockets()
   readonly #requests = new OutboundRequests()
   /** Those that TCP_INFO shows. */
   readonly #startupOperations = new StartupOperations<Connection>()
 
   /** Call it before the app runs. */
-  constructor(listeningPorts: ReadonlySet<number>) {
+  constructor(listeningPorts: ListeningPorts) {
     this.#listeningPorts = listeningPorts
   }
 
@@ -112,11 +115,10 @@ export class AwaitedResponses {
     const requested = this.#requests.socketsAwaitingResponse(allSockets, includesBackground)
     // Ignore the inspector connection, which the parent opens for a profile.
     const debuggerPort = Number(new URL(loadBuiltinModule('inspector').url() ?? 'ws://none').port)
-    const loopKeys = this.#keysOf(this.#requests.socketsOfLoops)
-    const byRequest = this.#connectionsOf(requested).map((each) => ({
-      ...each,
-      isLoop: loopKeys.has(each.key),
-    }))
+    const requestsBySocket = this.#requests.describeBySocket()
+    const byRequest = requested.flatMap((socket) =>
+      this.#connectionsOf([socket]).map((each) => ({ ...each, ...requestsBySocket.get(socket) })),
+    )
     const connections = [...byTraffic, ...byRequest].filter(
       ({ localPort = -1 }) => !this.#listeningPorts.has(localPort) && localPort !== debuggerPort,
     )
@@ -145,12 +147,12 @@ function describeResponse(peer: string): PendingItem {
 }
 
 function describeAwaitedResponse(
-  { key, peer, write, isLoop = false }: Connection,
+  { key, peer, write, request, isLoop = false }: Connection,
   scope: PendingWorkScope,
 ): PendingItem {
   // Each request of a loop may have a new connection.
   if (isLoop) return { ...describeResponse(peer), id: `loop ${peer}`, mayNeverEnd: true }
-  const response = { ...describeResponse(peer), id: key }
+  const response = { ...describeResponse(peer), id: request ?? key }
   if (write === undefined) return response
   const { includesBackground, oneWayDeadline = Infinity } = scope
   // After the signal, the write may be a listener's last flush.

@@ -34,6 +34,14 @@ export function findTimerLists(): TimerLists | undefined {
   return readClosureVariable(probeTimer().constructor, 'timerListMap') as TimerLists | undefined
 }
 
+/** All intervals of one list, whether ref'd or not. */
+export function listIntervals(list: TimerListNode): Timer[] {
+  const intervals: Timer[] = []
+  for (let link = list._idlePrev; link !== null && link !== list; link = link._idlePrev)
+    if ((link as Timer)._repeat !== null) intervals.push(link as Timer)
+  return intervals
+}
+
 /** The app's ref'd timers and intervals of one list, in the order of their expiry. */
 export function* timersInList(list: TimerListNode): Generator<Timer> {
   for (let link = list._idlePrev; link !== null && link !== list; link = link._idlePrev) {

@@ -11,6 +11,7 @@ import { countTimers } from '../../../kid/lifecycle/shutdown-signal.js'
 import {
   findTimerLists,
   findTimerWrapper,
+  listIntervals,
   type Timer,
   type TimerLists,
   timerClockOffsetMs,
@@ -122,6 +123,11 @@ export class PendingTimers {
   afterListeners(): void {
     for (const timer of this.#allTimers())
       if (!this.#timersBeforeSignal.has(timer)) this.#listenerTimers.add(timer)
+  }
+
+  cancelIntervals(): void {
+    for (const interval of Object.values(this.#timerLists ?? {}).flatMap(listIntervals))
+      clearInterval(interval as unknown as NodeJS.Timeout)
   }
 
   listPending(scope: PendingWorkScope, history: WorkHistory): PendingItem[] {

@@ -20,7 +20,7 @@ import { countLoopRequests } from '../../../system/event-loop.js'
 import { measureCpuUsage } from '../../../system/processes/busy-time.js'
 import { ChildProcesses } from './child-processes.js'
 import { findReferencedHandles } from './handles.js'
-import { AwaitedResponses } from './responses.js'
+import { AwaitedResponses, type ListeningPorts } from './responses.js'
 import { PendingTimers, type WorkHistory } from './timers.js'
 import { WorkerThreads } from './worker-threads.js'
 
@@ -57,7 +57,7 @@ export class PendingWork implements TrackedWork {
   #isSignalled = false
 
   /** Call it before the app runs. */
-  constructor(kid: KidProcess, listeningPorts: ReadonlySet<number>) {
+  constructor(kid: KidProcess, listeningPorts: ListeningPorts) {
     this.#responses = new AwaitedResponses(listeningPorts)
     kid.handleDependencies.signal.addEventListener('abort', () =>
       subscribe('http.server.response.finish', () => kid.drain.onResponse()),
@@ -119,6 +119,10 @@ export class PendingWork implements TrackedWork {
     const pending = this.#listPending(scope, performance.now())
     if (pending.filter(isRequestWork).some(isAwaitedWork)) this.#recordWorkBeforeDrain()
     return pending
+  }
+
+  cancelIntervals(): void {
+    this.#timers.cancelIntervals()
   }
 
   beforeListeners(): void {
@@ -195,6 +199,7 @@ function newWorkHistory(): WorkHistory {
 function scopeOfSurplusKid(now: number, upAt: number): PendingWorkScope {
   return {
     timersDeadline: now + MAX_RETIRE_DELAY_MS,
+    oneWayDeadline: now,
     lastClientAt: Number.NEGATIVE_INFINITY,
     backgroundDeadline: Number.NEGATIVE_INFINITY,
     flushGraceMs: 0,

@@ -2,13 +2,7 @@
 
 import type { DrainProgress } from '../../runtime/contract.js'
 import type { DrainFacts } from './facts.js'
-import {
-  type DrainState,
-  hasReached,
-  isBlockingClients,
-  isExitUrgent,
-  timeoutMsOf,
-} from './state.js'
+import { type DrainState, isBlockingClients, isExitUrgent, timeoutMsOf } from './state.js'
 import type { Drain } from './types.js'
 
 /** The app's listener has at least this long, or half of the timeout. */
@@ -82,10 +76,9 @@ export function deadlinesOf({ state, facts }: Pick<Drain, 'state' | 'facts'>): D
   const responseWorkEndsAt = Math.min(signal, state.lastResponseAt + workMs)
   const rawWorkEndsAt = Math.min(signal, state.lastRawActivityAt + workMs)
   const lastWorkEndsAt = isUrgent ? Math.max(responseWorkEndsAt, rawWorkEndsAt) : signal
-  const delaysCode = hasCode && !hasReached(state, 'finishLastWork')
   const hasAppDrainGrace = facts.runsApp && settings.given.includes('drainGrace')
   return {
-    work: delaysCode ? Math.max(responseWorkEndsAt, Math.min(raw, rawWorkEndsAt)) : lastWorkEndsAt,
+    work: hasCode ? Math.max(responseWorkEndsAt, Math.min(raw, rawWorkEndsAt)) : lastWorkEndsAt,
     longPolls: Math.min(signal, startedAt + (isUrgent ? 0 : longPollGraceMs)),
     raw,
     stall: Math.min(signal, stalled),

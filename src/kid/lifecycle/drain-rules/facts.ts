@@ -57,7 +57,8 @@ export interface ConnectionFacts {
   readonly isAwaitingRequest: boolean
   readonly idleSince: number | undefined
   readonly isAbandonedRead: boolean
-  readonly latestStream: object | undefined
+  readonly streams: readonly object[] | undefined
+  readonly acceptedAt: number
   readonly responseStallMs: number
   readonly hasSeenNoWorkEnd: boolean
 }

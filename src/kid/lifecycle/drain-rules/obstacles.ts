@@ -39,15 +39,20 @@ export function isFinished(drain: Drain, connection: ConnectionFacts): boolean {
   if (!isAppHandlingShutdown(drain.facts))
     return isRaw ? isExitUrgent(drain.state) : isOpen && connection.isStream
   if (isOpen && connection.isIdle) return true
-  // A raw connection that was already quiet during the predrain has had its time there.
-  const predrainMs = drain.now - (drain.state.predrain?.startedAt ?? Infinity)
-  return isRaw && (isPast(drain, 'raw') || (predrainMs >= urgentRawTimeoutMs && connection.isQuiet))
+  if (!isRaw) return false
+  // A raw connection that was open at the start of the predrain has its time there.
+  const predrainAt = drain.state.predrain?.startedAt ?? Infinity
+  const hasHadTime =
+    connection.acceptedAt <= predrainAt && drain.now >= predrainAt + urgentRawTimeoutMs
+  return hasHadTime || isPast(drain, 'raw')
 }
 
-/** Whether a drain that somebody waits for would not close this connection soon. */
+/** Whether a connection would hold up a drain that somebody waits for. */
 export function holdsDrain(drain: Drain, connection: ConnectionFacts): boolean {
   if (!connection.isOpen || connection.isSessionStream) return false
-  return (connection.isRaw && !connection.isQuiet) || !isFinished(drain, connection)
+  if (!isFinished(drain, connection)) return true
+  // Without a listener, nothing but silence ends it.
+  return connection.isRaw && !connection.isQuiet && !isAppHandlingShutdown(drain.facts)
 }
 
 /** Libraries such as log4js write only in the primary, so that is the last kid to exit. */

@@ -29,10 +29,12 @@ export function startPredrain(drain: Drain, timeoutMs: number): Predrain {
   if (facts.connectionCount > 0) asIfDraining.lastClientAt = now
   const predrain: Predrain = {
     startedAt: now,
-    deadline: now + timeoutMs,
+    timeoutMs,
     scope: workScopeUntil({ ...drain, state: asIfDraining }, 'work'),
-    connections: new Map(facts.connections.map((each) => [each, each.latestStream])),
+    connections: new Map(facts.connections.map((each) => [each, each.streams])),
     work: [],
+    workListedAt: now,
+    hasLaterWork: false,
     seemsHung: seemsHung(facts.connections),
     isOver: false,
     notice: '',
@@ -90,14 +92,19 @@ function findObstacle(drain: Drain, predrain: Predrain): string | undefined {
   if (hadConnections) forgetEndedWork(drain, predrain)
   // Work that no running request explains may be the next step of an earlier job.
   const isRunning = (each: ConnectionFacts) => !each.isAwaitingRequest && holdsDrain(drain, each)
-  if (predrain.work.length === 0 && !facts.connections.some(isRunning))
+  if (predrain.work.length === 0 && !predrain.hasLaterWork && !facts.connections.some(isRunning)) {
     predrain.work = listWork(drain, predrain)
+    predrain.workListedAt = drain.now
+  }
   if (predrain.work.length > 0) return predrain.work[0]?.description
   // Last, so that no later message has had time to begin.
   return facts.haveWebSocketsCaughtUp ? undefined : "a WebSocket's message"
 }
 
-function isAwaited(drain: Drain, { startedAt }: Predrain, connection: ConnectionFacts): boolean {
+function isAwaited(drain: Drain, predrain: Predrain, connection: ConnectionFacts): boolean {
+  const { startedAt, connections } = predrain
+  const { streams } = connection
+  if (streams?.some((each) => connections.get(connection)?.includes(each)) === false) return false
   if (!connection.isAwaitingRequest) return holdsDrain(drain, connection)
   return drain.now < Math.max(startedAt, connection.idleSince ?? 0) + graceMsOf(drain.state)
 }
@@ -108,8 +115,11 @@ function graceMsOf({ settings }: DrainState): number {
 
 function forgetEndedWork(drain: Drain, predrain: Predrain): void {
   if (predrain.work.length === 0) return
-  const pending = new Set(listWork(drain, predrain).map(identityOf))
-  predrain.work = predrain.work.filter((each) => pending.has(identityOf(each)))
+  const awaited = new Set(predrain.work.map(identityOf))
+  const pending = listWork(drain, predrain)
+  predrain.work = pending.filter((each) => awaited.has(identityOf(each)))
+  if (predrain.work.length > 0 && predrain.connections.size === 0)
+    predrain.hasLaterWork = pending.length > predrain.work.length
 }
 
 function listWork({ facts }: Drain, { scope }: Predrain): PendingItem[] {

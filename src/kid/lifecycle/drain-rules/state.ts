@@ -33,12 +33,15 @@ export type WorkPurpose = 'step' | 'rawConnections' | 'eventStreams'
 /** The wait of one copy before its drain. Owned by predrain.ts. */
 export interface Predrain {
   readonly startedAt: number
-  /** What is left of `connections` and `work` at this time is overdue. */
-  readonly deadline: number
+  /** What it has waited for this long is overdue. */
+  readonly timeoutMs: number
   readonly scope: PendingWorkScope
-  /** The connections that it still waits for, each with its `latestStream` at the start. */
-  readonly connections: Map<ConnectionFacts, object | undefined>
+  /** The connections that it still waits for, each with its `streams` at the start. */
+  readonly connections: Map<ConnectionFacts, readonly object[] | undefined>
   work: readonly PendingItem[]
+  workListedAt: number
+  /** Whether later requests have work too, which could not be told from a job's next step. */
+  hasLaterWork: boolean
   /** As of the last poll. */
   seemsHung: boolean
   /** The processes of a unit then go on serving, until all of them drain. */

@@ -39,6 +39,7 @@ export class ParkedConnections implements Parking {
   readonly maxKids: number
   /** A copy of `signal.aborted`, which is a slow getter, because every response reads it. */
   isDraining: boolean
+  isPredraining = false
   /** Set by the parent's command `closing`. */
   isStopping = false
   /** These four are set at each poll of the drain. */
@@ -50,7 +51,7 @@ export class ParkedConnections implements Parking {
   countClose: (reason: CloseReason) => void = () => {}
   readonly #unparkListeners = new Set<() => void>()
   readonly #excessListeners = new Set<(excess: number) => void>()
-  readonly #closingListeners = new Set<() => void>()
+  readonly #predrainListeners = new Set<() => void>()
   readonly #drainPollListeners = new Set<() => void>()
   readonly #scheduler: Scheduler
   readonly #queueDelay: QueueDelay
@@ -110,8 +111,8 @@ export class ParkedConnections implements Parking {
     this.#drainPollListeners.add(listener)
   }
 
-  onCloseAfterResponses(listener: () => void): void {
-    this.#closingListeners.add(listener)
+  onPredrain(listener: () => void): void {
+    this.#predrainListeners.add(listener)
   }
 
   countLeftToKernel(): void {
@@ -154,7 +155,11 @@ export class ParkedConnections implements Parking {
    */
   closeAfterResponses(): void {
     this.#remainingRebalanceCloses = Number.POSITIVE_INFINITY
-    for (const listener of this.#closingListeners) listener()
+  }
+
+  beginPredrain(): void {
+    this.isPredraining = true
+    for (const listener of this.#predrainListeners) listener()
   }
 
   /** Closes most idle connections, so that a proxy has to open a new one soon. */

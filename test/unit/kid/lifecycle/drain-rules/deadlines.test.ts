@@ -48,7 +48,6 @@ const rows: [title: string, changes: Changes, workPollsRawStallSignalCloseExitLi
   ['the same without shutdown code', { ...stop, ...noCode, lastRawActivityAt: 8_000 }, [11, 0, 5, 0, 25, 29, 29.5, 29, 29, 15]],
   ['no shutdown code', noCode, [25, 5, 25, 25, 25, 29, 29.5, 29, 29, 15]],
   ['a stop without shutdown code', { ...stop, ...noCode }, [4, 0, 5, 0, 25, 29, 29.5, 29, 29, 15]],
-  ['a reload after teardown', { step: 'finishLastWork' }, [25, 5, 25, 15, 25, 27, 29.5, 15, 27, 15]],
   ['too many recycled kids', { ...noCode, isExpedited: true }, [4, 0, 5, 0, 25, 29, 29.5, 29, 29, 15]],
   ['an app with drainGrace', { settings: { given: ['drainGrace'] } }, [16, 5, 25, 15, 25, 27, 29.5, 15, 15, 15]],
   ['a short timeout', { killDeadline: 4_000, parentTimeoutMs: 4_000 }, [2, 2, 2, 2, 2, 3, 3.6, 2, 3, 2]],

@@ -18,6 +18,12 @@ const request = (opensAt: number, endsAt = Infinity): ConnectionModel => ({
 })
 const having = (...connections: ConnectionModel[]): Scene => ({ connections })
 const answered = request(-100, 50)
+const jobsEvery =
+  (gapMs: number, durationMs: number, lastStartAt: number): Scene['work'] & {} =>
+  (now, scope) =>
+    Array.from({ length: lastStartAt / gapMs + 1 }, (_, index) => index * gapMs)
+      .filter((startsAt) => startsAt <= now)
+      .flatMap((startsAt) => workUntil(startsAt + durationMs, { id: startsAt })(now, scope))
 
 interface Expected {
   /** In seconds. */
@@ -34,7 +40,8 @@ const rows: [title: string, scene: Scene, expected: Expected][] = [
   ['a slow request is awaited', having(request(0, 8_000)), { serves: 8, pauses: 0 }],
   ['an idle connection has its grace before the drain', having({ kind: 'keep-alive' }), { serves: 1, pauses: 0, closed: [0] }],
   ['an event stream is not awaited', having({ kind: 'events' }), { serves: 0, pauses: 0, closed: [0] }],
-  ['a GET whose client has gone is not awaited', having({ ...request(0), isAbandoned: true }), { serves: 0, pauses: 0, closed: [0] }],
+  ['a GET whose client has gone is awaited while that costs nothing', having({ ...request(0, 8_000), isAbandoned: true }), { serves: 8, pauses: 0 }],
+  ['but it does not keep new clients waiting', { ...having({ ...request(0), isAbandoned: true }), forcedAt: 1_000 }, { serves: 1, pauses: 0, closed: [0] }],
   ['a raw connection is awaited until it is quiet', having({ kind: 'raw', activeUntil: 2_000 }), { serves: 7, pauses: 0, closed: [0] }],
   ["a WebSocket's message is awaited", { caughtUpAt: 4_000 }, { serves: 4, pauses: 0 }],
   ['a job is awaited', { work: workUntil(12_000) }, { serves: 12, pauses: 0 }],
@@ -51,7 +58,9 @@ const rows: [title: string, scene: Scene, expected: Expected][] = [
   ['many stalled requests are a hang, although one was answered', having(...[5, 4, 3, 2, 1].map((age) => request(-1_000 * age, 9_000)), answered, request(500)), { serves: 0.5, pauses: 8.5, refused: [6] }],
   ['work that may never end gets 3 s', { work: workUntil(Infinity, { mayNeverEnd: true }) }, { serves: 0, pauses: 3, warns: true }],
   ['a call over a broker is awaited if a stream may need its result', { ...having({ kind: 'events' }), work: workUntil(10_000, { mayNeverEnd: true, mayBeCall: true }) }, { serves: 10, pauses: 0, closed: [0] }],
-  ['work that has outlasted the wait gets 3 s more', { work: workUntil(Infinity) }, { serves: 30, pauses: 3, warns: true }],
+  ['work that has outlasted the wait gets 3 s more', { work: workUntil(Infinity, { id: 1 }) }, { serves: 30, pauses: 3, warns: true }],
+  ["work that cannot be told from a later request's keeps its time", { work: workUntil(40_000) }, { serves: 30, pauses: 10 }],
+  ['the jobs of later requests do not prolong the wait, and keep their time', { work: jobsEvery(1_000, 4_000, 10_000) }, { serves: 4, pauses: 10 }],
   ['a job keeps its time in a forced drain', { work: workUntil(12_000), forcedAt: 1_000 }, { serves: 1, pauses: 11 }],
   ["a long job's last write gets 3 s of its own", { work: (now, scope) => workUntil(12_000, now < 10_000 ? {} : { mayNeverEnd: true })(now, scope), forcedAt: 1_000 }, { serves: 1, pauses: 11 }],
   ['timers that never end do not use up the timeout', { work: timerChain(500, Infinity) }, { serves: 3, pauses: 3, warns: true }],
@@ -70,10 +79,10 @@ for (const [title, scene, expected] of rows)
     )
   })
 
-test('predrain: a quiet raw connection does not delay a listener a second time', async (t) => {
-  const scene = having({ kind: 'raw', activeUntil: 2_000, hasClientSentLast: true })
+test('predrain: a raw connection delays a listener by 5 s, and only once', async (t) => {
+  const scene = having({ kind: 'raw', activeUntil: Infinity, endsAt: 6_000 })
   const { drainedAt, exitedAt } = simulateDrain(scene, 'listener', 'single reload')
-  t.strictSame([drainedAt, exitedAt].map(toHalfSeconds), [7, 8])
+  t.strictSame([drainedAt, exitedAt].map(toHalfSeconds), [5, 6])
 })
 
 test('predrain: names what it waits for, but not in a short wait', async (t) => {

@@ -65,14 +65,14 @@ export interface Outcome {
 export function simulateDrain(scene: Scene, serves: Serves, cause: Cause): Outcome {
   const runsApp = serves === 'listener' || serves === 'no listener'
   const state = newDrainState({
-    given: [] as string[],
+    given: [],
     waitForWork: 'on',
     hasClients: true,
     maxKids: 1,
     reloadStep: cause === 'single reload' ? 0 : 1,
     stopTimeout: timeoutMs,
     leaveTimeout: timeoutMs,
-  } as KidSettings)
+  } satisfies Partial<KidSettings> as unknown as KidSettings)
   const models = scene.connections ?? []
   const [closed, refused, notices] = [new Set<number>(), new Set<number>(), [] as string[]]
   const accepted = new Set(models.flatMap(({ opensAt = 0 }, index) => (opensAt > 0 ? [] : index)))
@@ -110,7 +110,8 @@ export function simulateDrain(scene: Scene, serves: Serves, cause: Cause): Outco
       isAwaitingRequest: kind === 'keep-alive',
       idleSince: kind === 'keep-alive' ? opensAt : undefined,
       isAbandonedRead: model.isAbandoned === true,
-      latestStream: undefined,
+      streams: undefined,
+      acceptedAt: opensAt,
       get responseStallMs() {
         return kind === 'request' ? now - activeUntil : 0
       },
