@@ -118,7 +118,7 @@ class Site {
   async settle(): Promise<void> {
     await Promise.all(this.#changes)
     await waitUntil(async () => {
-      if (this.#livePids().length === 0) this.#startServer()
+      if (this.#isGone()) this.#startServer()
       return (await sendRequest(this.#appSocket)).status === 200 && (await this.#isAtRest())
     }, 'a server that answers')
   }
@@ -198,6 +198,13 @@ class Site {
 
   #post(path: string): Promise<HttpResult> {
     return sendRequest(this.#controlSocket, { method: 'POST', path })
+  }
+
+  /** A process that has just been spawned shows no environment yet, and so is no live pid. */
+  #isGone(): boolean {
+    const child = this.#server?.process
+    const isRunning = child?.exitCode === null && child.signalCode === null
+    return !isRunning && this.#livePids().length === 0
   }
 
   #livePids(): number[] {
