@@ -43,7 +43,8 @@ for (const [command, ...host] of [['reload', '127.0.0.1'], ['ctl upgrade']] as c
     const port = Number(/:(\d+)\b/.exec(summary.replace('[::]', ''))?.[1])
     const page = fetchJson(port, '/page')
     await waitUntil(() => existsSync(join(account.project, 'waiting')), 'the first calls')
-    const [result] = await Promise.all([page, account.output(command.split(' '))])
+    // Without `--force`, the copy would wait for the page, which waits for the drain.
+    const [result] = await Promise.all([page, account.output([...command.split(' '), '--force'])])
     t.strictSame(result, { late: Array(3).fill('ECONNREFUSED'), held: 200 })
     t.equal(await fetchBody(port, '/'), 'ok')
     await account.output(['stop'])
