@@ -138,8 +138,10 @@ export class AdminHttpServer {
     }
     const result = await handler(adminRequest)
     client.isStreaming = 'stream' in result
-    if ('stream' in result) await result.stream(response)
-    else this.#sendResponse(response, result)
+    if (!('stream' in result)) return this.#sendResponse(response, result)
+    // Otherwise nginx holds a stream back until its buffer is full.
+    response.setHeader('X-Accel-Buffering', 'no')
+    await result.stream(response)
   }
 
   /** For a HEAD request, Node.js omits the body. */
