@@ -133,6 +133,7 @@ export const logEvents = [
   'upgrade.old_parent_draining', // info
   'upgrade.old_parent_stopping', // info: A stop was passed on to it.
   'upgrade.old_parent_remains', // warn: A stop no longer waits for it.
+  'upgrade.change_dropped', // warn: A reload, rollback or upgrade reached the old parent. Repeat it.
   'upgrade.refused', // error: Upgrades are off, or a supervisor would interfere.
   'upgrade.failed', // error
   'upgrade.node_removed', // warn

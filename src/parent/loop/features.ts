@@ -177,8 +177,8 @@ export interface SocketActivation {
   adoptSockets(addresses: readonly ActivatedAddress[]): AdoptedListeners
 }
 
-/** How a reload was requested. */
-export type ReloadKind = 'normal' | 'forced' | 'rollback'
+/** How a reload was requested. `restore` starts the kids again after a failed upgrade. */
+export type ReloadKind = 'normal' | 'forced' | 'rollback' | 'restore'
 
 /** How a reload gets the memory for its new kids. */
 export interface ReloadMemoryPlan {

@@ -104,7 +104,7 @@ export class Parent extends AcceptLoop implements ParentView {
     this.releases.markFailed(this.state, generation)
     if (generation !== this.state.generations.current) {
       this.rejectReleaseDirectory(this.releases.releaseOf(generation).directory, failedAt)
-    }
+    } else if (failedAt === undefined) this.releases.markCurrentFailed(this.state)
   }
 
   /**

@@ -27,6 +27,8 @@ export interface ReleaseStatus {
   readonly next: string | undefined
   /** Whether the last reload failed with the same code that another reload would load. */
   readonly rejected: boolean
+  /** Whether `current` has started and is kept, although the reload that deployed it has failed. */
+  readonly failed: boolean
   /** Whether the running kids are kept, because new ones would load rejected code. */
   readonly frozen: boolean
   /** Whether that code only failed to start, so that the freeze ends when a new kid starts. */
@@ -59,6 +61,10 @@ interface GenerationRelease {
   readonly isInPlace: boolean
   /** The directory of the last reload that failed to replace this generation. */
   rejected?: string
+  /** If that code only failed to start: the number of the first kid that can disprove that. */
+  firstKidAfterRejection?: number | undefined
+  /** Whether its reload has failed when the generation before it was already gone. */
+  hasFailed?: boolean | undefined
   /** Where the symlink pointed when a rollback began this generation. */
   readonly symlinkTargetAtRollback: string | undefined
   /** The last symlink target that was logged. */
@@ -124,6 +130,7 @@ export class Releases {
     const reason = reasonToFollowSymlink(release) ?? emptyPoolUnpinReason(state, entry, number)
     if (reason !== undefined && release.pinnedPaths.hasMovedSymlink()) {
       entry.release = pinRelease(release.options, release)
+      entry.hasFailed &&= entry.release.directory === release.directory
       // This is a deploy too, so a rollback must not skip the release that ran until now.
       if (entry.release.directory !== release.directory && !this.#failedReleases.has(release))
         entry.previous = release
@@ -161,12 +168,12 @@ export class Releases {
    * Records that a reload of `directory` has failed. Returns whether the next kid would load that
    * code anyway, as after an in-place deploy.
    */
-  recordRejection({ generations, kids }: State, directory: string, thawsOnStart = false): boolean {
+  recordRejection(state: State, directory: string, thawsOnStart = false): boolean {
+    const { generations, kids, numbers } = state
     const entry = this.#getGeneration(generations.current)
-    const { release } = entry
     entry.rejected = directory
-    const followedDirectory = reasonToFollowSymlink(release) && newSymlinkTarget(release)
-    if ((followedDirectory ?? release.directory) !== directory) return false
+    entry.firstKidAfterRejection = thawsOnStart ? numbers.nextKid : undefined
+    if (this.directoryOfNextKid(state) !== directory) return false
     if ([...kids.values()].some(({ stage }) => stage === 'up')) {
       this.#log(
         'pool.frozen',
@@ -176,9 +183,23 @@ export class Releases {
     return true
   }
 
-  /** Records that a kid has started from the code that had failed to. */
-  clearRejection({ generations }: State): void {
-    delete this.#getGeneration(generations.current).rejected
+  /** The directory that the next kid of the current generation will load. */
+  directoryOfNextKid({ generations }: State): string {
+    const release = this.releaseOf(generations.current)
+    return (reasonToFollowSymlink(release) && newSymlinkTarget(release)) ?? release.directory
+  }
+
+  /** Ends the rejection of code that had failed to start, if this kid has started from it. */
+  onKidUp({ generations, kids }: State, kid: number): void {
+    if (kids.get(kid)?.generation !== generations.current) return
+    const entry = this.#getGeneration(generations.current)
+    const { rejected, release, firstKidAfterRejection = Number.POSITIVE_INFINITY } = entry
+    if (kid >= firstKidAfterRejection && rejected === release.directory) delete entry.rejected
+  }
+
+  /** Records that the current generation runs, although its reload has failed. */
+  markCurrentFailed({ generations }: State): void {
+    this.#getGeneration(generations.current).hasFailed = true
   }
 
   /** Marks a generation's release as failed, so that no rollback returns to it. */
@@ -216,7 +237,9 @@ export class Releases {
   }
 
   status(state: State): ReleaseStatus {
-    const { release, previous, rejected } = this.#getGeneration(state.generations.current)
+    const { release, previous, rejected, hasFailed } = this.#getGeneration(
+      state.generations.current,
+    )
     const next = newSymlinkTarget(release)
     const hasPrevious =
       previous !== undefined && previous !== release && !this.#failedReleases.has(previous)
@@ -225,6 +248,7 @@ export class Releases {
       previous: hasPrevious ? previous.directory : undefined,
       next,
       rejected: rejected === (next ?? release.directory),
+      failed: hasFailed === true,
       frozen: isFrozen(state),
       thawsOnStart: isFrozen(state) && state.pool.thawsOnStart,
     }

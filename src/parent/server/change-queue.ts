@@ -6,7 +6,7 @@
 import { Deferred } from '../kids/deferred.js'
 
 /** A rollback is a kind of reload, but the two are never coalesced. */
-type ChangeKind = 'reload' | 'rollback' | 'upgrade'
+export type ChangeKind = 'reload' | 'rollback' | 'upgrade'
 
 const isReload = (request: ChangeRequest | undefined): boolean =>
   request !== undefined && request.kind !== 'upgrade'
@@ -33,6 +33,8 @@ export class ChangeQueue {
   readonly #queuedRequests = new Map<ChangeKind, ChangeRequest>()
   /** Callbacks to run once the options of every requested reload are in effect. */
   #afterReloadCallbacks: (() => void)[] = []
+  /** Set by `close`. */
+  #createRefusal: ((kind: ChangeKind) => Error) | undefined
 
   readonly #onChangeQueuedBehindReload: () => void
   readonly #onChangeEnded: () => void
@@ -78,6 +80,7 @@ export class ChangeQueue {
    * kind, only the last is performed, and all callers get its result.
    */
   enqueue<Result>(kind: ChangeKind, change: PerformChange<Result>): Promise<Result> {
+    if (this.#createRefusal !== undefined) return Promise.reject(this.#createRefusal(kind))
     const queuedRequest = this.#queuedRequests.get(kind)
     if (queuedRequest !== undefined) {
       queuedRequest.change = change
@@ -125,6 +128,12 @@ export class ChangeQueue {
   rejectQueued(kind: ChangeKind, reason: Error): void {
     this.#queuedRequests.get(kind)?.done.settle(reason)
     this.#queuedRequests.delete(kind)
+  }
+
+  /** Rejects all queued changes and all later ones. The current change goes on. */
+  close(createRefusal: (kind: ChangeKind) => Error): void {
+    this.#createRefusal = createRefusal
+    for (const kind of this.#queuedRequests.keys()) this.rejectQueued(kind, createRefusal(kind))
   }
 
   /** Cancels all reloads, including the current one. Their promises reject with `reason`. */

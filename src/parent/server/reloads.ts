@@ -32,7 +32,7 @@ import {
   describeWayToDeploy,
   summarizeCheck,
 } from './canary-lines.js'
-import type { ChangeQueue } from './change-queue.js'
+import type { ChangeKind, ChangeQueue } from './change-queue.js'
 import type { ServerLifecycle } from './lifecycle.js'
 import {
   mergeReloadModes,
@@ -297,13 +297,19 @@ export class ReloadController {
     // that just failed.
     if (!isRestorable(release)) await this.requestReloadWithChanges(new Map(), { canary: 'off' })
     else
-      await this.changeQueue.enqueue('rollback', (signal) => this.#restoreRelease(release, signal))
+      await this.changeQueue.enqueue('rollback', (signal) =>
+        this.#restoreRelease(release, signal, 'restore'),
+      )
   }
 
   /** Reloads an earlier release unchanged, within the queued change that owns `signal`. */
-  async #restoreRelease(release: Release, signal: AbortSignal): Promise<void> {
+  async #restoreRelease(
+    release: Release,
+    signal: AbortSignal,
+    kind: ReloadKind = 'rollback',
+  ): Promise<void> {
     assertRestorable(release)
-    await this.#beginReload(this.#requireRunningParent(), release, signal, 'rollback', {
+    await this.#beginReload(this.#requireRunningParent(), release, signal, kind, {
       skipReason: 'it is a rollback',
     })
   }
@@ -477,8 +483,22 @@ export class ReloadController {
     this.#reloadResult.settle(reason)
   }
 
+  /** Call this when a new parent takes over: only that one can change the server from now on. */
+  refuseChangesAfterHandover(): void {
+    this.#queuedReload = undefined
+    this.changeQueue.close((kind) => this.#reportChangeAfterHandover(kind))
+  }
+
+  /** Logs the refusal too, because the sender of a signal gets no answer. */
+  #reportChangeAfterHandover(kind: ChangeKind): UsageError {
+    const message = `this ${kind} did not run, because an upgrade has replaced the parent that received it: the new parent is serving, so repeat the command`
+    this.#lifecycle.reporter.logger.warn({ event: 'upgrade.change_dropped' }, message)
+    return new UsageError(message)
+  }
+
   #requireRunningParent(request: 'reload' | 'rollback' = 'reload'): Parent {
     const { parent, state } = this.#lifecycle
+    if (parent?.state.shutdown.handedOver) throw this.#reportChangeAfterHandover(request)
     if (parent === undefined || outcomeOf(request, state) === 'refuse') {
       throw new UsageError('only a running server can be reloaded')
     }
@@ -579,11 +599,11 @@ function describeServingRelease(parent: Parent | undefined, isBroken = false): s
   // An on-demand pool may be empty, and starts a kid for the next client.
   const isEmpty = ![...kids.values()].some(({ stage }) => stage === 'up')
   // The successor of a recycled kid loads the broken code too, if that has overwritten the old.
-  const directoryOf = (generation: number) => parent.releases.releaseOf(generation).directory
-  const isOverwritten =
-    isBroken && directoryOf(generations.last) === directoryOf(generations.current)
-  const awaitsSuccessor = isBetweenRecycledKids(parent.state) && !isOverwritten
+  const nextDirectory = parent.releases.directoryOfNextKid(parent.state)
+  const isSameCode = parent.releases.releaseOf(generations.last).directory === nextDirectory
+  const awaitsSuccessor = isBetweenRecycledKids(parent.state) && !(isBroken && isSameCode)
   if (isEmpty && mustKeepFirstIndex(settings) && !awaitsSuccessor) {
+    if (!isSameCode) return `the old release, ${nextDirectory}, is being started again`
     if (!settings.hasClients) return 'no kid is serving: the parent keeps retrying'
     const limit =
       settings.takesOrders && !settings.hasExplicitShedAfter

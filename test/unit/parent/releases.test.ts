@@ -122,7 +122,13 @@ test('Releases: logs a moved symlink once, unless a reload has tried its target'
 
 test('Releases: rejecting a release freezes the pool only if new kids would load its code', async (t) => {
   const site = createSite(t)
-  t.strictSame(site.status(), { current: 'a', rejected: false, frozen: false, thawsOnStart: false })
+  t.strictSame(site.status(), {
+    current: 'a',
+    rejected: false,
+    failed: false,
+    frozen: false,
+    thawsOnStart: false,
+  })
   t.strictSame([site.reject('a'), site.log], [true, []], 'without a kid, there is nothing to log')
   t.ok(site.status().rejected)
   site.addKid(1, 'up')

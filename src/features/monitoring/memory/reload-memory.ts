@@ -57,7 +57,7 @@ export class ReloadMemory {
     if (replacesInPlace(options) || options.schedule !== undefined) return { drainsFirst: false }
     if (kind !== 'normal' && isFilledByStartingKids(parent)) return { drainsFirst: true }
     // A rollback often follows a switchover at once, whose draining kids would count as a shortage.
-    const needsWholePool = switchesAtOnce(options) && kind !== 'rollback'
+    const needsWholePool = switchesAtOnce(options) && kind !== 'rollback' && kind !== 'restore'
     const findShortage = (limit: MemoryLimit | undefined) =>
       (needsWholePool ? checkWholePool(parent, options, limit) : undefined) ??
       this.#checkFirstKid(parent, options, limit)

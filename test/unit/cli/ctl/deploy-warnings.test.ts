@@ -29,6 +29,7 @@ test('describeOtherRelease: warns only if run in a release directory that the se
       previous,
       next: undefined,
       rejected: false,
+      failed: false,
       frozen: false,
       thawsOnStart: false,
     }

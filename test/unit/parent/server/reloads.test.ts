@@ -301,6 +301,53 @@ test('reload: the error of a failed one mentions it if no kid is left to serve',
   t.match(await outcomeOf(reloaded), /; no kid is serving, and clients are waiting/)
 })
 
+for (const [pinRelease, expected] of [
+  ['on', /; the old release, a, is being started again$/],
+  ['off', /; no kid is serving, and clients are waiting/],
+] as const) {
+  test(`reload: with pinRelease ${pinRelease}, a failure of one copy says what starts next`, async (t) => {
+    const site = await startSite(t, { reloadStep: 0, pinRelease })
+    site.pointTo('b')
+    site.newKid = crashes
+    const reloaded = site.server.reload()
+    await outcomeOf(reloaded)
+    await site.advance(2_000)
+    t.match(site.shorten(await outcomeOf(reloaded)), expected)
+  })
+}
+
+for (const [deploy, staysRejected] of [
+  ['a', false],
+  ['b', true],
+] as const) {
+  test(`reload: after ${deploy} has failed to start, a kid that starts from a leaves rejected ${staysRejected}`, async (t) => {
+    const site = await startSite(t, { reloadStep: 0 })
+    site.pointTo(deploy)
+    site.newKid = crashes
+    await outcomeOf(site.server.reload())
+    await site.advance(2_000)
+    t.has(site.server.status().release, { rejected: true, failed: false })
+    site.newKid = comesUp
+    await site.advance(10_000)
+    t.has(site.server.status(), { states: { idle: 1 }, release: { rejected: staysRejected } })
+  })
+}
+
+test('handover: queued and later changes are refused with the advice to repeat them', async (t) => {
+  const { server, lines } = await startSite(t)
+  const { changeQueue } = server.reloads
+  void changeQueue.enqueue('upgrade', () => new Deferred().promise)
+  const queued = [server.reload(), changeQueue.enqueue('upgrade', async () => {})]
+  void server.handOverListeners()
+  const later = [server.reload(), server.rollback(), changeQueue.enqueue('upgrade', async () => {})]
+  const messages = await Promise.all([...queued, ...later].map((change) => outcomeOf(change)))
+  t.strictSame(
+    messages.map((text) => /^this (\w+) did not run, .* repeat the command$/.exec(text)?.[1]),
+    ['reload', 'upgrade', 'reload', 'rollback', 'upgrade'],
+  )
+  t.equal(lines.filter((line) => /^warn: this \w+ did not run/.test(line)).length, 5)
+})
+
 test('rollback: restores the previous release, and warns that the symlink still points elsewhere', async (t) => {
   const site = await startSite(t)
   const { server } = site
@@ -425,13 +472,14 @@ for (const [reloadStep, release, result] of [
     )
     t.strictSame([site.newestRelease(), site.calls[0]], [release, 'reloaded true'])
     t.equal(site.server.status().release?.rejected, release === 'a')
+    t.equal(site.server.status().release?.failed, release === 'b')
   })
 }
 
 for (const [options, expected] of [
   [{ reloadCheck: 'on' }, /; generation 1 keeps serving/],
   [{ reloadCheck: 'off' }, /; generation 1 keeps serving/],
-  [{ reloadStep: 0 }, /; no kid is serving/],
+  [{ reloadStep: 0 }, /; the old release, .*a, is being started again/],
 ] as const) {
   test(`reload: the error of one that fails between recycled kids, with ${JSON.stringify(options)}`, async (t) => {
     const site = await startSite(t, { maxAge: '1h', ...options })
