@@ -56,6 +56,8 @@ export type CoreSettings = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<
   runsTcpHandler: boolean
   /** Whether the kids run an app. */
   runsApp: boolean
+  /** Whether the kids start a program for each connection. */
+  runsPrograms: boolean
   /** Whether a failed first start is retried without limit. */
   retriesStart: boolean
   /** False with `listen: 'off'`. */

@@ -29,6 +29,7 @@ const connectionGraceMs = 1_000
 /**
  * A blocked one-slot kid delays only its own client, so it may block indefinitely. A blocked kid
  * with several slots delays its other clients too, but killing it would drop their connections.
+ * Programs keep running while their kid is blocked, but die with it.
  */
 export function kidTimeouts(
   settings: CoreSettings,
@@ -55,6 +56,6 @@ export function kidTimeouts(
     mayMissOrderTimeout: mayBlock && supportsPing,
     connectionTimeoutMs: settings.connectionTimeout + (kidEnds ? connectionGraceMs : 0),
     hangTimeoutMs: hangTimeout,
-    mayExceedHangTimeout: !hasExplicitHangTimeout && !servesSeveral,
+    mayExceedHangTimeout: !hasExplicitHangTimeout && (!servesSeveral || settings.runsPrograms),
   }
 }

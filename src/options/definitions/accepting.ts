@@ -50,7 +50,7 @@ export const acceptOptionDefinitions = {
     appDefaultDescription: '100, but no hard limit',
     autoDescription: '1, but a soft limit of 100 for an app',
     description:
-      'How many connections a kid serves at a time. By default, a kid that runs an app may exceed its 100 slots, but kids with fewer connections are preferred.',
+      'How many connections a kid serves at a time. By default, a kid that runs an app may exceed its 100 slots, but kids with fewer connections are preferred. With program, the default pool has several slots per kid, and runs 16 programs at a time, or two per core if that is more.',
     consumers: ['core', 'kid'],
     excludedBy: [serverOptionConflict],
   },
@@ -161,7 +161,7 @@ export const acceptOptionDefinitions = {
     default: '30s',
     defaultDescription: '30s, but kids with one slot are only logged',
     description:
-      'A kid whose event loop is blocked for this long is killed. Until then, it gets no new connections, but keeps those that it has. Unless you set this option, a blocked kid with one slot is only logged, and not killed.',
+      'A kid whose event loop is blocked for this long is killed. Until then, it gets no new connections, but keeps those that it has. Unless you set this option, a blocked kid that has one slot or runs programs is only logged, and not killed.',
     consumers: ['core'],
     excludedBy: [serverOptionConflict],
   },

@@ -16,6 +16,11 @@ import {
 /** The defaults of an elastic pool. Two kids per CPU leave headroom for some that block. */
 export const poolDefaults = { minSpare: 1, maxSpare: 4, maxKids: 16, maxKidsPerCpu: 2 } as const
 
+/** The default of `maxKids`. */
+export function defaultMaxKids(cpus: number): number {
+  return Math.max(poolDefaults.maxKids, poolDefaults.maxKidsPerCpu * cpus)
+}
+
 /** Excludes an elastic-pool option for fixed pools and for `server`. */
 function elasticPoolOnly(name: string): readonly OptionConflict[] {
   return [
@@ -81,7 +86,8 @@ export const poolOptionDefinitions = {
     kind: integerKind(1, 10_000),
     defaultDescription: `two per core, at least ${poolDefaults.maxKids}`,
     autoDescription: `${poolDefaults.maxKids} or two per core, whichever is more; fewer if memory is short (Linux)`,
-    description: 'Maximum number of kids.',
+    description:
+      'Maximum number of kids. With program, the default is at most one per core, unless you set slots, maxConnections, maxAge or an option that sizes the pool.',
     consumers: ['core', 'kid'],
     excludedBy: elasticPoolOnly('maxKids'),
   },

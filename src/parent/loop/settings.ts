@@ -48,6 +48,7 @@ export function buildCoreSettings(
     mayHavePendingWork: isApp || runsHandler,
     runsHandler,
     runsApp: isApp,
+    runsPrograms: options.serves.kind === 'program',
     runsTcpHandler: options.serves.kind === 'handler' && options.serves.protocol === 'tcp',
     retriesStart: options.retryStart === 'on',
     hasClients: hasClients(options),

@@ -1,4 +1,4 @@
-/** The advice for a full pool whose handler has one slot only because that is the default. */
+/** The advice for a full pool whose kids have few slots only because that is the default. */
 
 import { maxSlots } from '../../options/definitions/accepting.js'
 import type { Options } from '../../options/registry.js'
@@ -45,9 +45,14 @@ export function readPoolOccupancy(parent: ParentView): PoolOccupancy {
  * conditions.
  */
 export function createSlotsHint(
-  options: SlotOptions,
+  options: SlotOptions & Pick<Options, 'maxKids' | 'slots'>,
   parent: ParentView | undefined,
 ): string | undefined {
+  if (options.serves.kind === 'program' && options.slots > 1 && !options.given.includes('slots')) {
+    // Either option alone resets the other's default, so a higher `maxKids` may run fewer programs.
+    const { maxKids, slots } = options
+    return `by default, a kid runs ${slots} programs at a time: to run more, set both kids and slots, as in --kids ${maxKids} --slots ${4 * slots}`
+  }
   const slots = parent && suggestSlots(options, readPoolOccupancy(parent))
   if (slots === undefined) return undefined
   return `by default, a kid serves one client at a time: if the handler mostly waits for its client or for I/O, and can serve several at once, use --slots ${slots} (slots: ${slots})`

@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { usableCpus } from '../../../src/system/processes/cgroups.js'
 import { type Client, portOf } from '../../support/clients/tcp.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
 import { skipIfMissing } from '../../support/harness/peers.js'
@@ -366,5 +367,28 @@ withServerUnless(
     t.equal((await stalled.outcome).result, 'ok')
     signal(pid, 'SIGTERM')
     await served.logged(/ended: SIGTERM$/)
+  },
+)
+
+withServer(
+  'inetd-style program: the default pool runs all its programs in at most one kid per core',
+  { program: ['cat'], mayLog: [overloadLog, /^the pool has reached maxKids/] },
+  async (t, served) => {
+    const cpus = usableCpus()
+    const clients = Array.from({ length: Math.max(16, 2 * cpus) }, (_, index) =>
+      served.client({ send: `client ${index}` }),
+    )
+    for (const [index, client] of clients.entries())
+      t.equal(await client.answered, `client ${index}`)
+    const extra = served.client({ send: 'extra' })
+    t.match(
+      (await served.event('overload', ({ hint }) => hint !== undefined)).hint,
+      /set both kids/,
+    )
+    t.ok(served.seen('spawn').length <= cpus, 'at most one kid per core')
+    t.equal(served.livePids.flatMap(childPids).length, clients.length, 'a further client waits')
+    for (const client of clients) client.socket.end()
+    t.equal(await extra.answered, 'extra')
+    extra.socket.end()
   },
 )

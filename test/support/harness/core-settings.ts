@@ -21,6 +21,7 @@ export function settingsWith(changes: Partial<CoreSettings> = {}): CoreSettings 
     stopsAtFullCores: false,
     runsHandler: false,
     runsApp: false,
+    runsPrograms: false,
     mayHavePendingWork: false,
     runsTcpHandler: false,
     hasExplicitAcceptTimeout: changes.acceptTimeout !== undefined,

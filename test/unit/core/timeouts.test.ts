@@ -88,3 +88,10 @@ t.test(
     }
   },
 )
+
+t.test('kidTimeouts: a blocked kid with several programs is killed only on request', async (t) => {
+  const mayHang = (changes: object) =>
+    kidTimeouts(settingsWith({ runsPrograms: true, ...changes }), 8, true).mayExceedHangTimeout
+  t.equal(mayHang({}), true)
+  t.equal(mayHang({ hangTimeout: 4_000 }), false)
+})

@@ -4,7 +4,11 @@ import { test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { PreforkerConfig } from '../../../src/options/registry.js'
 import type { ParentView } from '../../../src/parent/loop/parent-view.js'
-import { readPoolOccupancy, suggestSlots } from '../../../src/parent/reporting/slots-advice.js'
+import {
+  createSlotsHint,
+  readPoolOccupancy,
+  suggestSlots,
+} from '../../../src/parent/reporting/slots-advice.js'
 import { ScriptedServer } from '../features/scripted-server.js'
 
 const handler = 'h.js'
@@ -39,6 +43,14 @@ test('suggestSlots: the value has room for every client, and is valid for the op
     const slots = suggestSlots(parseOptions({ handler }), { busyKids, clients })
     t.equal(slots, expected, `${clients} clients of ${busyKids} kids`)
   }
+})
+
+test('createSlotsHint: only the default pool of a program is advised to set both options', async (t) => {
+  const hintFor = (changes: object) =>
+    createSlotsHint(parseOptions({ program: 'cat', ...changes }, 2), undefined)
+  t.match(hintFor({}), /runs 8 programs at a time: .* --kids 2 --slots 32$/)
+  for (const changes of [{ slots: 8 }, { kids: 2 }, { maxAge: '1h' }])
+    t.equal(hintFor(changes), undefined, JSON.stringify(changes))
 })
 
 test('readPoolOccupancy: counts the clients in kids and in backlogs of known length', async (t) => {
