@@ -17,3 +17,12 @@ export function isSameHost(one: string | undefined, other: string | undefined): 
 export function isLoopbackHost(host = '::'): boolean {
   return /^(::1$|(::ffff:)?127\.)/.test(canonicalHost(host))
 }
+
+/**
+ * Picks the address to listen on from those of a host name, of which there is at least one. Like
+ * Node.js, it avoids fe80::/10, which cannot be bound without an interface.
+ */
+export function pickListenAddress(addresses: readonly { readonly address: string }[]): string {
+  const hosts = addresses.map(({ address }) => address)
+  return hosts.find((host) => !/^fe[89ab][\da-f]:/i.test(host)) ?? (hosts[0] as string)
+}

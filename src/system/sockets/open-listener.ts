@@ -5,7 +5,7 @@ import { isIP } from 'node:net'
 import { resolve } from 'node:path'
 import { loadBuiltinModule } from '../../common/builtins.js'
 import { InternalError, SystemError, UsageError } from '../../common/errors.js'
-import { isSameHost } from '../../common/ip-address.js'
+import { isSameHost, pickListenAddress } from '../../common/ip-address.js'
 import {
   formatListenAddress,
   isIPv6Only,
@@ -89,7 +89,9 @@ function openTcpAt(address: TcpAddress, host: string, options: OpenOptions): Lis
 async function resolveHost(address: TcpAddress): Promise<string> {
   if (isIP(address.host) !== 0) return address.host
   try {
-    return (await loadBuiltinModule('dns').promises.lookup(address.host)).address
+    return pickListenAddress(
+      await loadBuiltinModule('dns').promises.lookup(address.host, { all: true }),
+    )
   } catch (error) {
     throw toListenError(address, 'looking up the host name', error)
   }

@@ -345,6 +345,14 @@ test('TCP listener: an error names the step that failed, and leaks nothing', asy
   t.hasStrict(numeric, { inherited: false, file: undefined }, 'a numeric host needs no lookup')
 })
 
+test('opening listeners: the link-local addresses of a host name are skipped', async (t) => {
+  const addresses = ['fe80::1', 'FEBF::1%lo', '127.0.0.1', '::1'].map((address) => ({ address }))
+  replaceProperties(t, dns, { lookup: async () => addresses })
+  const listener = await openListener({ ...anyPort, host: 'app.test' }, 8)
+  t.teardown(() => close(listener.fd))
+  t.match(describeDescriptor(listener.fd), /^127\.0\.0\.1:/)
+})
+
 test('opening listeners: a missing addon is not blamed on the address', async (t) => {
   const error = new Error('no build found')
   fakeCalls(t, {

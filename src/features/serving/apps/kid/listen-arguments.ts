@@ -1,6 +1,7 @@
 /** Parses the arguments of `server.listen()`, in every form that Node.js documents. */
 
 import type { ListenOptions } from 'node:net'
+import { loadBuiltinModule } from '../../../../common/builtins.js'
 
 /** The normalized arguments of `listen()`: a path, a port or a descriptor. */
 export interface ListenRequest {
@@ -35,6 +36,13 @@ export function parseListenArguments(input: readonly unknown[]): ListenRequest |
   const target = parsePortOrPath(first)
   const host = typeof second === 'string' ? { host: second } : {}
   return target && { ...target, ...('port' in target ? host : {}), ...callback }
+}
+
+/** Whether the first argument of `listen()` is a `net.BoundSocket`, or has one as its `handle`. */
+export function isBoundSocket(target: unknown): boolean {
+  const { BoundSocket } = loadBuiltinModule('net') as { BoundSocket?: new () => object }
+  const { handle = target } = (target ?? {}) as { handle?: unknown }
+  return BoundSocket !== undefined && handle instanceof BoundSocket
 }
 
 /** Parses the form `listen({ port, host, path, signal })`. */

@@ -8,15 +8,21 @@ import { type AddressInfo, isIP, Server } from 'node:net'
 import { constants } from 'node:os'
 import { getSystemErrorMap } from 'node:util'
 import { loadBuiltinModule } from '../../../../common/builtins.js'
-import { canonicalHost, isLoopbackHost, isSameHost } from '../../../../common/ip-address.js'
+import {
+  canonicalHost,
+  isLoopbackHost,
+  isSameHost,
+  pickListenAddress,
+} from '../../../../common/ip-address.js'
 import { replaceListeners, type StoredListener } from '../../../../kid/runtime/handler/listeners.js'
+import { writeLogLine } from '../../../../kid/runtime/handler/log.js'
 import type { ConnectionSocket } from '../../sockets/connection-socket.js'
 import { lingeringSockets } from '../../sockets/lingering-close.js'
 import { admitConnection, type Evictable } from '../../sockets/server-settings.js'
 import type { AppConnection } from './app-connection.js'
 import { runAsPrimary } from './cluster-worker.js'
 import { publishListenDiagnostics } from './diagnostics-channels.js'
-import { type ListenRequest, parseListenArguments } from './listen-arguments.js'
+import { isBoundSocket, type ListenRequest, parseListenArguments } from './listen-arguments.js'
 import {
   type ClaimResult,
   hasBetterClaim,
@@ -74,6 +80,7 @@ export class ServerInterceptor {
   readonly #listensAwaitingDns = new Map<Server, ListenRequest>()
   /** Whether a server gets a listener only if the port or path matches exactly. */
   #requiresExactMatch = false
+  #hasWarnedAboutBoundSocket = false
 
   /** Patches the prototype for the whole process. Call it before the app runs. */
   constructor(listenerClaims: ListenerClaims, events: ServerEvents, isWorker = false) {
@@ -89,8 +96,10 @@ export class ServerInterceptor {
         // With dynamic listeners the fd may come from socket activation, which all kids share.
         // Otherwise the app opened it itself.
         const isProgramsFd = request?.fd !== undefined && !listenerClaims.opensListenersOnRequest
-        if (request === undefined || isProgramsFd) callOriginalListen(this, args)
-        else {
+        if (request === undefined || isProgramsFd) {
+          callOriginalListen(this, args)
+          if (isBoundSocket(args[0])) servers.#warnAboutBoundSocket()
+        } else {
           // As in Node.js, the callback stays registered after a failure and fires on a later
           // `listen()`.
           if (request.callback !== undefined) this.once('listening', request.callback)
@@ -192,6 +201,20 @@ export class ServerInterceptor {
     return true
   }
 
+  /**
+   * The parent cannot take over such an address: the constructor in the next kid would then fail
+   * with EADDRINUSE.
+   */
+  #warnAboutBoundSocket(): void {
+    if (this.#hasWarnedAboutBoundSocket) return
+    this.#hasWarnedAboutBoundSocket = true
+    writeLogLine(
+      'warn',
+      'preforkd.listener.not_shared',
+      'the app listens on a net.BoundSocket, which only this kid can serve: it does not count as listening, and a reload cuts its clients; pass the port and host to listen() instead',
+    )
+  }
+
   #addConnectionCounter(server: Server): ConnectionCounter {
     const counter: ConnectionCounter = {
       count: 0,
@@ -215,11 +238,11 @@ export class ServerInterceptor {
       this.#listensAwaitingDns.set(server, request)
       const isStillRequested = () => this.#listensAwaitingDns.get(server) === request
       onAbort(signal, () => isStillRequested() && server.close())
-      loadBuiltinModule('dns').lookup(host, (error, address) => {
+      loadBuiltinModule('dns').lookup(host, { all: true }, (error, addresses) => {
         if (!isStillRequested()) return
         this.#listensAwaitingDns.delete(server)
         if (error) server.emit('error', error)
-        else this.#interceptListen(server, { ...request, host: address })
+        else this.#interceptListen(server, { ...request, host: pickListenAddress(addresses) })
       })
       return
     }

@@ -73,7 +73,7 @@ function warnAboutSlowKid(
   const portsNote =
     unsharedPorts.length === 0
       ? ''
-      : `; it has opened ${unsharedPorts.join(', ')} by native code or in a thread, where no other kid can serve`
+      : `; it has opened ${unsharedPorts.join(', ')} by native code or in a thread, or as a net.BoundSocket, where no other kid can serve`
   const hasListened = servedListeners !== undefined && servedListeners.size > 0
   const awaitsOnlyListen = hasClients(options) && options.waitReady === 'off'
   const reason =
