@@ -11,7 +11,7 @@ import {
   resolveNodeApp,
   shellMetacharacters,
   splitArgs,
-} from '../common/resolve-app.js'
+} from '../system/processes/resolve-app.js'
 import { isAppEntry } from './commands.js'
 import { findConfigurationFile } from './configuration-file.js'
 import type { ExpandedCommand } from './normalize-args.js'

@@ -3,12 +3,11 @@
  * fills in omitted values.
  */
 
-import { spawnSync } from 'node:child_process'
 import { UsageError } from '../common/errors.js'
-import { isInstalledCommand } from '../common/resolve-app.js'
 import { flagName } from '../options/option-text.js'
 import { getOptionDefinition, textOptionNames } from '../options/registry.js'
-import { nodeExecutable } from '../system/processes/start-process.js'
+import { probeNodeFlag } from '../system/processes/node-flag-probe.js'
+import { isInstalledCommand } from '../system/processes/resolve-app.js'
 import { findCommand, findCommandByName, isAppEntry, suggestCommand } from './commands.js'
 import { cliOnlyFlags, describeMissingValue, hasOptionalValue } from './flags.js'
 import { explainControlArgs, translatePm2Command } from './pm2-commands.js'
@@ -203,35 +202,4 @@ function toNodeArgs(word: string, next: string | undefined): string[] {
   if (kind === 'joined') throw new UsageError(`${word} requires a value after =: ${word}=VALUE`)
   if (next === undefined || next.startsWith('-')) throw new UsageError(`${word} requires a value`)
   return [`--node-args=${word}`, `--node-args=${next}`]
-}
-
-/* Detects whether a command-line flag that preforkd does not know is a Node.js flag. */
-
-/**
- * How Node.js parses a flag. `complete`: it needs no further argument. `open`: the next argument is
- * its value. `joined`: it needs a value after `=`. undefined: Node.js has no such flag.
- */
-type NodeFlagKind = 'complete' | 'open' | 'joined' | undefined
-
-/**
- * Runs node with the flag, because no list covers all Node.js and V8 flags and their values.
- * Node.js exits before it loads any code, within 15 ms of CPU time.
- */
-function probeNodeFlag(flag: string): NodeFlagKind {
-  const isAllowed = process.allowedNodeEnvironmentFlags.has(flag)
-  if (isAllowed && flag.includes('=')) return 'complete'
-  // Ignore other short flags: they mean something else to people who start servers.
-  if (!isAllowed && !/^--\w/.test(flag)) return undefined
-  const { NODE_OPTIONS: _, ...env } = process.env
-  const { status, stderr } = spawnSync(nodeExecutable(), [flag, '--version'], {
-    env,
-    encoding: 'utf8',
-    stdio: ['ignore', 'ignore', 'pipe'],
-    timeout: 5_000,
-  })
-  if (status === 0) return 'complete'
-  if (/ requires an argument$/m.test(stderr)) return 'open'
-  return /^Error: illegal value for flag /m.test(stderr) && !flag.includes('=')
-    ? 'joined'
-    : undefined
 }

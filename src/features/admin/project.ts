@@ -6,8 +6,8 @@ import { existsSync, realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { resolveDirectorySymlinks, workingDirectory } from '../../common/directory.js'
-import { readPackageJson } from '../../common/resolve-app.js'
 import type { Options } from '../../options/registry.js'
+import { readPackageJson } from '../../system/processes/resolve-app.js'
 
 /**
  * A project's root directory. Servers report these fields to ctl, so they must stay compatible

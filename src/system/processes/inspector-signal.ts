@@ -23,12 +23,18 @@ export const inspectorFlags = [
   '--inspect-publish-uid=stderr',
 ] as const
 
+/** Whether Node.js refuses to open the inspector, and even to start with `inspectorFlags`. */
+export function forbidsInspector(nodeArgs: readonly string[]): boolean {
+  return nodeArgs.some((arg) => /^--process[-_]timeout(=|$)/.test(arg))
+}
+
 /**
  * Installs the handler that opens the inspector on the parent's signal. Call it before adding a
  * SIGUSR1 listener, which replaces Node's own handler. Does nothing where unsupported.
  */
 export function installInspectorSignal(parent = process.ppid): void {
   const { execArgv } = process
+  if (forbidsInspector(execArgv)) return
   const index = execArgv.lastIndexOf(inspectorFlags[0])
   // The app's child processes need not inherit these flags.
   if (index >= 0) execArgv.splice(index, inspectorFlags.length)

@@ -3,13 +3,13 @@
 import { existsSync, realpathSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { isFile } from '../../common/directory.js'
+import { type NodeFlag, parseNodeFlags, pathFlags } from '../../options/node-flags.js'
 import {
   type NodeApp,
   resolveNodeApp,
   shellMetacharacters,
   splitArgs,
-} from '../../common/resolve-app.js'
-import { type NodeFlag, parseNodeFlags, pathFlags } from '../../options/node-flags.js'
+} from '../../system/processes/resolve-app.js'
 import { type ConfigBuilder, toConfigPath } from './config-builder.js'
 import { computedValuePlaceholder } from './env-references.js'
 import { expandHome, type Pm2Fields } from './fields.js'

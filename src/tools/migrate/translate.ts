@@ -2,7 +2,7 @@
 
 import { availableParallelism } from 'node:os'
 import { basename, dirname, resolve } from 'node:path'
-import type { NodeApp } from '../../common/resolve-app.js'
+import type { NodeApp } from '../../system/processes/resolve-app.js'
 import { ConfigBuilder, toConfigPath } from './config-builder.js'
 import type { Pm2Object } from './ecosystem.js'
 import { expandHome, type Pm2Fields, toDuration, translateField } from './fields.js'

@@ -1,6 +1,6 @@
 /** Translates the environment variables of a pm2 app. */
 
-import type { NodeApp } from '../../common/resolve-app.js'
+import type { NodeApp } from '../../system/processes/resolve-app.js'
 import { type ConfigBuilder, toConfigPath } from './config-builder.js'
 import { type Ecosystem, type Pm2Object, toObject } from './ecosystem.js'
 import { computedValuePlaceholder, splitReferences } from './env-references.js'

@@ -38,6 +38,24 @@ function normalize(typed: string, cwd: string): string {
   return args.join(' ').replaceAll(cwd, '~')
 }
 
+test('expandCommand: Node.js decides which flags take the next word as their value', async (t) => {
+  const cwd = t.testdir(project)
+  for (const flags of [
+    '--heapsnapshot-signal SIGUSR2',
+    '--disable-proto delete --no-warnings',
+    '--diagnostic_dir reports --expose-gc',
+    '-C development -r ./a.cjs',
+    // Node.js accepts the first of these only together with the second.
+    '--heap-prof-name=a --heap-prof',
+  ]) {
+    const expected = flags.replace(/\S+/g, '--node-args=$&')
+    t.equal(normalize(`node ${flags} server.js a`, cwd), `${expected} ~/server.js a`)
+    t.match(normalize(`tsx ${flags} server.js a`, cwd), `=tsx ${expected} ~/server.js a`)
+  }
+  t.equal(normalize('node --env-file .env server.js', cwd), '--env-file .env ~/server.js')
+  t.match(normalize('tsx --stack-size=900 server.js', cwd), '=--stack-size=900 ~/server.js')
+})
+
 test('expandCommand: a command becomes the Node.js app that it runs', async (t) => {
   const cwd = t.testdir(project)
   const start = '--node-args=--enable-source-maps ~/server.js --a'

@@ -1,5 +1,6 @@
 /** Which Node.js flags kids get: those that the parent was started with, and those in nodeArgs. */
 
+import { spawnSync } from 'node:child_process'
 import { chmodSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -132,5 +133,62 @@ test('under the permission model, the error names the flag that a kid lacks', as
   }
   const run = await startServer(t, [...baseFlags, ...requiredFlags, 'server.cjs'], { cwd })
   t.equal(await run.exchange(), 'served')
+  await run.stop(t)
+})
+
+const lacksFlag = (flag: string) =>
+  spawnSync(process.execPath, [flag, '--version']).status !== 0 && `this Node.js has no ${flag}`
+
+function createServerDirectory(t: Test, source = ''): string {
+  const cwd = shortTempDirectory(t)
+  const server = "require('node:net').createServer((s) => s.end('served')).listen(0, '127.0.0.1')"
+  writeFileSync(join(cwd, 'server.cjs'), source + server)
+  return cwd
+}
+
+for (const [flag, ...dependentFlags] of [
+  ['--permission-audit'],
+  ['--process-timeout=10m', '--report-on-process-timeout'],
+] as const) {
+  test(`Node.js flags: an app serves with ${flag}`, { skip: lacksFlag(flag) }, async (t) => {
+    const cwd = createServerDirectory(t)
+    const run = await startServer(t, [flag, ...dependentFlags, 'server.cjs'], { cwd })
+    t.equal(await run.exchange(), 'served')
+    await run.stop(t)
+  })
+}
+
+test('Node.js flags: a cluster worker serves with a --process-timeout of its own', {
+  skip: lacksFlag('--process-timeout=10m'),
+}, async (t) => {
+  const primary = `const cluster = require('node:cluster')
+if (cluster.isPrimary) {
+  cluster.setupPrimary({ execArgv: ['--process-timeout=10m'] })
+  cluster.fork()
+} else `
+  const run = await startServer(t, ['server.cjs'], { cwd: createServerDirectory(t, primary) })
+  t.equal(await run.exchange(), 'served')
+  await run.stop(t)
+})
+
+test("Node.js flags: the ESM hooks of a config file's import apply to a CommonJS entry", {
+  skip:
+    !/config-file/.test(spawnSync(process.execPath, ['--help'], { encoding: 'utf8' }).stdout) &&
+    'this Node.js has no config files',
+}, async (t) => {
+  const cwd = createServerDirectory(t)
+  const hook = `export const resolve = (specifier, context, next) =>
+    next(specifier.replace('server.cjs', 'hooked.cjs'), context)`
+  const files = {
+    'node.config.json': JSON.stringify({ nodeOptions: { import: ['./register.mjs'] } }),
+    'register.mjs': `import { register } from 'node:module'
+      if (process.argv[1].endsWith('server.cjs')) register('./hook.mjs', import.meta.url)`,
+    'hook.mjs': hook,
+    'hooked.cjs': readFileSync(join(cwd, 'server.cjs'), 'utf8').replace('served', 'hooked'),
+  }
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text)
+  const args = ['--experimental-config-file=node.config.json', 'server.cjs']
+  const run = await startServer(t, args, { cwd, env: { NODE_NO_WARNINGS: '1' } })
+  t.equal(await run.exchange(), 'hooked')
   await run.stop(t)
 })

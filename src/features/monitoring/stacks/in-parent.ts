@@ -9,9 +9,10 @@ import { usesBuiltinKid } from '../../../options/serve-target.js'
 import type { KidProcess } from '../../../parent/kids/kid-process.js'
 import type { KidResource } from '../../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../../parent/kids/spawn/kid-spec.js'
+import { collectNodeFlags } from '../../../parent/kids/spawn/node-arguments.js'
 import type { KidActivity, ParentFeature } from '../../../parent/loop/features.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
-import { inspectorFlags } from '../../../system/processes/inspector-signal.js'
+import { forbidsInspector, inspectorFlags } from '../../../system/processes/inspector-signal.js'
 import { readTimeScale } from '../../../system/time-scale.js'
 import { findPossiblyBlockedKids } from './blocked-kids.js'
 import { KidInspector } from './inspection.js'
@@ -44,6 +45,8 @@ export class StackCapturer implements ParentFeature {
     process: KidProcess,
   ): KidResource | undefined {
     if (!usesBuiltinKid(options.serves)) return undefined
+    const flagNames = collectNodeFlags(options).map(({ name }) => name)
+    const signalFlags = forbidsInspector(flagNames) ? [] : inspectorFlags
     const addInspection = (notices: InspectorNotices) => {
       const read = (size: number) => this.#readStackBytes(identifiers.number, size)
       this.inspections.set(identifiers.number, {
@@ -57,7 +60,7 @@ export class StackCapturer implements ParentFeature {
       if (primary === undefined) return undefined
       // A worker writes to the stderr of its primary.
       addInspection(primary.inspector.inspectorNotices)
-      return { nodeFlags: inspectorFlags }
+      return { nodeFlags: signalFlags }
     }
     const address = debuggerAddress(options, identifiers.index)
     const notices = new InspectorNotices()
@@ -72,7 +75,7 @@ export class StackCapturer implements ParentFeature {
       )
     }
     return {
-      nodeFlags: address === undefined ? inspectorFlags : debuggerFlags(address, pauses),
+      nodeFlags: address === undefined ? signalFlags : debuggerFlags(address, pauses),
       settings: () => ({ debugger: address }),
       scanStderr: (chunk) => notices.scanStderr(chunk),
       stripMarkers: (line) => notices.stripMarkers(line),

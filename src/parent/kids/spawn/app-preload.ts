@@ -64,12 +64,16 @@ export async function preloadApp(
 
   /** It must not await, because a suspended function keeps its variables, and so the buffers. */
   function startKid({ path: filename, parameters, codeCacheMarker, denied }: InheritedBundle) {
-    if (process.permission?.has('fs.read', filename) === false) {
+    const vm: typeof import('node:vm') = load('node:vm')
+    let file: Buffer
+    try {
+      file = fs.readFileSync(filename)
+    } catch (error) {
+      // `process.permission.has()` cannot tell: it is false under `--permission-audit` too.
+      if ((error as NodeJS.ErrnoException).code !== 'ERR_ACCESS_DENIED') throw error
       process.stderr.write(denied.message)
       process.exit(denied.exitCode)
     }
-    const vm: typeof import('node:vm') = load('node:vm')
-    const file = fs.readFileSync(filename)
     const end = file.lastIndexOf(codeCacheMarker)
     const source = file.toString('utf8', 0, end < 0 ? undefined : end)
     const cachedData =
@@ -89,7 +93,7 @@ export async function preloadApp(
   /** Whether plain `node` would use the ESM loader too. One `--import` is this module. */
   function usesEsmLoader(): boolean {
     if (countFlags(/^--(import|(experimental-)?loader|entry-url)(=|$)/) > 1) return true
-    if (countFlags(/^--experimental-(default-type|(default-)?config-file)/) > 0) return true
+    if (countFlags(/^--(experimental-)?(default-type|(default-)?config-file)/) > 0) return true
     let file: string
     try {
       file = load.resolve(entry)

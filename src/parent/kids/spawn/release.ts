@@ -7,11 +7,11 @@ import {
   tryStat,
   workingDirectory,
 } from '../../../common/directory.js'
-import { quoteArg } from '../../../common/resolve-app.js'
 import { reservedEnvPattern } from '../../../options/definitions/processes.js'
 import type { Options } from '../../../options/registry.js'
 import type { Command, ServeTarget } from '../../../options/serve-target.js'
 import type { FileTrust } from '../../../system/processes/file-trust.js'
+import { quoteArg } from '../../../system/processes/resolve-app.js'
 import { readEnvFiles } from './env-files.js'
 import {
   buildNodeArguments,

@@ -9,6 +9,7 @@ import {
 } from '../../../../../protocol/kid-settings.js'
 import { environmentNames as names } from '../../../../../protocol/limits.js'
 import { bundleFd } from '../../../../../system/native-files.js'
+import { forbidsInspector } from '../../../../../system/processes/inspector-signal.js'
 import { kidFileOffsets } from '../../../../../system/processes/kid-files.js'
 import {
   makeStdoutNonBlocking,
@@ -83,7 +84,7 @@ export function spawnWorker(
     inheritsStdout: inheritsStdout && findPrimaryFd(stdio, 1) === 1,
   }
   const isDebugged = inspectPort !== undefined || execArgv.some((arg) => /^--inspect/.test(arg))
-  const inspectorFlags = isDebugged ? [] : plan.inspectorFlags
+  const inspectorFlags = isDebugged || forbidsInspector(execArgv) ? [] : plan.inspectorFlags
   const overrides = {
     stdio,
     execArgv: [...execArgv, ...inspectorFlags, ...plan.preloadFlags],

@@ -1,15 +1,16 @@
 /**
  * Resolves a command line, such as `npm start` or `tsx server.ts`, to the Node.js app that it
- * runs. It runs nothing.
+ * runs. It runs none of these commands.
  */
 
 import { closeSync, existsSync, openSync, readFileSync, readSync, realpathSync } from 'node:fs'
 import { basename, dirname, extname, join, resolve } from 'node:path'
-import { decodeText } from './decode-text.js'
-import { findInPath, isFile, isSameFile, listDirectoriesUpFrom } from './directory.js'
-import { withoutPnpmVersion } from './pnpm-paths.js'
-import { tryReadLink } from './read-link.js'
-import { findPnpBin, pnpNodeFlags } from './yarn-pnp.js'
+import { decodeText } from '../../common/decode-text.js'
+import { findInPath, isFile, isSameFile, listDirectoriesUpFrom } from '../../common/directory.js'
+import { withoutPnpmVersion } from '../../common/pnpm-paths.js'
+import { tryReadLink } from '../../common/read-link.js'
+import { findPnpBin, pnpNodeFlags } from '../../common/yarn-pnp.js'
+import { probeNodeFlag } from './node-flag-probe.js'
 
 export interface NodeApp {
   /** An absolute path. */
@@ -50,9 +51,8 @@ const tsNodeVariablesByFlag: ReadonlyMap<string, string> = new Map([
 /** Common interpreters other than Node.js. */
 const nonNodeInterpreterPattern = /^(python|ruby|perl|php|java|bash|sh|bun|deno|dotnet)[\d.]*$/
 
-/** Flags of Node.js and ts-node that take the next argument as their value. */
-const flagsWithValue =
-  /^(-[rCP]|--(require|import|(experimental-)?loader|conditions|env-file(-if-exists)?|title|watch-path|inspect-port|unhandled-rejections|dns-result-order|max-http-header-size|disable-warning|openssl-config|project))$/
+/** The flags of ts-node that take the next argument as their value. */
+const tsNodeFlagsWithValue: ReadonlySet<string> = new Set(['-P', '--project'])
 
 /** A command with one of these characters needs a shell. */
 export const shellMetacharacters = /[&|;<>$`()*]/
@@ -163,23 +163,25 @@ function parseWrapperCommand(
   const flags = [...app.nodeArgs]
   for (let flag = flags.shift(); flag !== undefined; flag = flags.shift()) {
     const [name = '', inlineValue] = flag.split(/=(.*)/s)
-    const values = flagsWithValue.test(flag) ? flags.splice(0, 1) : []
+    const values = takesNextWord(flag, flags[0]) ? flags.splice(0, 1) : []
     const variable = wrapper === 'ts-node' ? tsNodeVariablesByFlag.get(name) : undefined
     if (variable !== undefined) env[variable] = inlineValue ?? values[0] ?? 'true'
-    else if (isNodeFlag(name)) nodeArgs.push(flag, ...values)
+    else if (probeNodeFlag(flag) !== undefined) nodeArgs.push(flag, ...values)
     else return `${name} is a flag of ${wrapper} that Node.js does not have`
   }
   return { ...app, nodeArgs, env }
 }
 
-function isNodeFlag(name: string): boolean {
-  return process.allowedNodeEnvironmentFlags.has(name) || /^--(env-file|expose.gc)/.test(name)
+/** Whether `next` is the value of `flag`. As in Node.js, such a value never starts with a dash. */
+function takesNextWord(flag: string, next: string | undefined): boolean {
+  if (flag.includes('=') || next === undefined || next.startsWith('-')) return false
+  return tsNodeFlagsWithValue.has(flag) || probeNodeFlag(flag) === 'open'
 }
 
 function parseNodeCommand(words: readonly string[], cwd: string): NodeApp | string {
   let wordIndex = 0
   while (words[wordIndex]?.startsWith('-'))
-    wordIndex += flagsWithValue.test(words[wordIndex] as string) ? 2 : 1
+    wordIndex += takesNextWord(words[wordIndex] as string, words[wordIndex + 1]) ? 2 : 1
   const nodeArgs = words.slice(0, wordIndex)
   const [file, ...args] = words.slice(wordIndex)
   if (file === undefined || nodeArgs.some((flag) => /^(-e|-p|--eval|--print|--run)\b/.test(flag))) {
