@@ -13,6 +13,7 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <time.h>
 
 /*
  * Node-API has no call for this, so V8's public C++ API is linked weakly, as in heap-limit.c. A
@@ -61,6 +62,8 @@ struct record {
   /* A sequence lock: odd during a write, and different after each. */
   _Atomic uint32_t sequence;
   uint32_t length;
+  /* From the request to the interrupt, in microseconds: all of it, and the main thread's CPU time. */
+  uint32_t delay_us, cpu_delay_us;
   /* For each frame, four strings with a NUL: "line:column", name, file and sourceMappingURL. */
   char text[];
 };
@@ -70,6 +73,10 @@ static struct {
   sem_t signals;
   /* Set until V8 interrupts, so that requests do not pile up while no JavaScript runs. */
   atomic_bool is_requested;
+  /* When that request was made, on CLOCK_MONOTONIC and on cpu_clock; 0 until the clock is read. */
+  _Atomic uint64_t requested_at_us, requested_at_cpu_us;
+  /* The CPU time of the main thread. */
+  clockid_t cpu_clock;
   /* Keeps the isolate alive while the thread uses it. */
   pthread_mutex_t lock;
   /* NULL once the environment is torn down. Only the main thread changes it. */
@@ -78,6 +85,20 @@ static struct {
   struct record *record;
   size_t text_size;
 } stacks = { .lock = PTHREAD_MUTEX_INITIALIZER };
+
+/* Returns 0 after a failure. */
+static uint64_t read_clock_us(clockid_t clock) {
+  struct timespec now;
+  if (clock_gettime(clock, &now) != 0) return 0;
+  return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+/* Returns 0 if either time is unknown. */
+static uint32_t measure_delay_us(clockid_t clock, uint64_t start) {
+  uint64_t now = read_clock_us(clock);
+  if (start == 0 || now < start) return 0;
+  return now - start > UINT32_MAX ? UINT32_MAX : (uint32_t)(now - start);
+}
 
 /* Copies a string and a NUL into at most `size` bytes, and returns their end. */
 static char *append(char *at, struct local string, size_t size) {
@@ -114,12 +135,16 @@ static size_t write_frames(void *isolate, char *text) {
 static void on_interrupt(void *isolate, void *data) {
   (void)data;
   napi_handle_scope scope;
+  uint32_t delay_us = measure_delay_us(CLOCK_MONOTONIC, stacks.requested_at_us);
+  uint32_t cpu_delay_us = measure_delay_us(stacks.cpu_clock, stacks.requested_at_cpu_us);
   atomic_store(&stacks.is_requested, false);
   if (stacks.isolate == NULL || napi_open_handle_scope(stacks.env, &scope) != napi_ok) return;
   struct record *record = stacks.record;
   /* Not an increment: an earlier worker with this record may have died during a write. */
   atomic_fetch_or(&record->sequence, 1);
   atomic_thread_fence(memory_order_release);
+  record->delay_us = delay_us;
+  record->cpu_delay_us = cpu_delay_us;
   record->length = (uint32_t)write_frames(isolate, record->text);
   atomic_fetch_add(&record->sequence, 1);
   (void)napi_close_handle_scope(stacks.env, scope);
@@ -131,7 +156,11 @@ static void *request_interrupts(void *data) {
   while (sem_wait(&stacks.signals) == 0 || errno == EINTR) {
     pthread_mutex_lock(&stacks.lock);
     if (stacks.isolate != NULL && !atomic_exchange(&stacks.is_requested, true)) {
+      stacks.requested_at_us = stacks.requested_at_cpu_us = 0;
       request_interrupt(stacks.isolate, on_interrupt, NULL);
+      /* Only now, so that the delay does not include a time in which this thread had no CPU. */
+      stacks.requested_at_us = read_clock_us(CLOCK_MONOTONIC);
+      stacks.requested_at_cpu_us = read_clock_us(stacks.cpu_clock);
     }
     pthread_mutex_unlock(&stacks.lock);
   }
@@ -199,7 +228,8 @@ static napi_value write_stacks_at(napi_env env, napi_callback_info info) {
   stacks.isolate = current_isolate();
   stacks.record = bytes;
   stacks.text_size = size - sizeof(struct record);
-  int error = start_thread();
+  int error = pthread_getcpuclockid(pthread_self(), &stacks.cpu_clock);
+  if (error == 0) error = start_thread();
   if (error != 0) return number(env, -error);
   struct sigaction action = { .sa_sigaction = on_stack_signal, .sa_flags = SA_SIGINFO | SA_RESTART };
   return outcome(env, sigaction(signal, &action, NULL));

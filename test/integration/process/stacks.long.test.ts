@@ -56,7 +56,9 @@ for (const [what, path, name, line] of cases) {
     async (t, served) => {
       const found = await blockUntilKilled(served, path)
       const location = `${name} (${file}:${line}:`
-      t.ok(found.stack[0]?.startsWith(location), `${found.stack[0]} begins with ${location}`)
+      // A thread that is slow to wake up cannot be told from one in a native call.
+      const first = found.stack.find((frame) => path !== 'wait' || !frame.startsWith('(in native'))
+      t.ok(first?.startsWith(location), `${first} begins with ${location}`)
       t.ok(found.line.msg.includes(`in ${location}`), found.line.msg)
       t.strictSame(served.seen('kill')[0]?.stack, found.stack, 'the kill event has the same stack')
       const inspectorLines = served.log.filter(({ msg }) => /debugger|inspector/i.test(msg))
@@ -84,6 +86,38 @@ withServer(
     t.equal(await response, 'the inspector stayed closed')
     t.match(await fetchBody(served), /from \d+$/)
     t.strictSame(served.counters.kills, {})
+  },
+)
+
+withServer(
+  'slowAfter: the log says that a kid was in native code, and does not blame what ran next',
+  (t) => {
+    const path = join(shortTempDirectory(t), 'app.cjs')
+    writeFileSync(
+      path,
+      `const prices = Float64Array.from({ length: 2e6 }, Math.random), copy = prices.slice()
+      function sortPrices() { copy.set(prices); return copy.sort()[0] }
+      function formatPrice(price) { return price + ' EUR' }
+      require('node:http').createServer((_, response) => {
+        for (const end = Date.now() + 4_000; Date.now() < end; ) formatPrice(sortPrices())
+        response.end('done')
+      }).listen(3000)`,
+    )
+    return {
+      ...app,
+      app: path,
+      kids: 1,
+      hangTimeout: 60_000,
+      slowAfter: 500,
+      logs: [/GET \/|is blocked/],
+    }
+  },
+  async (t, served) => {
+    const response = fetchBody(served)
+    const { msg, stack } = await served.logged(/has served GET/)
+    t.match(msg, /, in native code, and went on in .*app\.cjs:/)
+    t.match((stack as string[])[0], /^\(in native code/)
+    t.equal(await response, 'done')
   },
 )
 
@@ -167,3 +201,21 @@ for (const [where, writeHandler, location] of [
     },
   )
 }
+
+withServer(
+  'hangTimeout: after a build in place, the stack has the position in the compiled code',
+  (t) => ({
+    handler: compileHandler(t),
+    kids: 1,
+    slots: 2,
+    hangTimeout: 3_000,
+    logs: expectedLogs,
+  }),
+  async (t, served) => {
+    const { path } = served.server.options.serves as { path: string }
+    const map = JSON.parse(readFileSync(`${path}.map`, 'utf8'))
+    writeFileSync(`${path}.map`, JSON.stringify({ ...map, mappings: 'AAyCA' }))
+    const { stack } = await blockUntilKilled(served, '')
+    t.match(stack[0], /^serve \(.*\/serve\.mjs:1:\d+\)$/)
+  },
+)

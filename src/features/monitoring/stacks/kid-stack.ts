@@ -6,15 +6,17 @@
 import type { Options } from '../../../options/registry.js'
 import type { KidProcess } from '../../../parent/kids/kid-process.js'
 import { explainUnmetRequirements, probeHost } from '../../../parent/server/degradations.js'
+import { cpuTimesOf } from '../../../system/processes/cpu-wait.js'
 import { explainUnsupportedNode, stackSignal } from '../../../system/processes/stack-signal.js'
 import { describeSyscall } from '../../../system/processes/system-call.js'
 import { applySourceMaps } from './source-maps.js'
-import { formatFrames } from './stack-frames.js'
+import { formatFrames, formatLateFrames, isEventLoopEntry } from './stack-frames.js'
 import {
-  type CompiledFrame,
+  isLateStack,
   type ReadStackBytes,
   readNewStack,
   readStackHeader,
+  type StackRecord,
 } from './stack-record.js'
 
 /** How long a kid may take. One that waits for events or is in native code writes nothing. */
@@ -25,7 +27,10 @@ const pollIntervalMs = 20
 interface StackCapture {
   /** When it was examined, on the `performance.now` clock. */
   readonly capturedAt: number
-  /** Innermost frame first; empty if no JavaScript was running or the stack could not be taken. */
+  /**
+   * Innermost frame first; empty if the stack could not be taken. If no JavaScript was running, it
+   * is empty, or has a note and then the frames that ran next.
+   */
   readonly stack: readonly string[]
   /** The system call that it was in, as words that follow "it was"; empty if unknown. */
   readonly call: string
@@ -39,6 +44,8 @@ export class KidStack {
   readonly #kid: SignaledKid
   readonly #read: ReadStackBytes
   readonly #options: Options
+  /** The time of day at the kid's spawn, to compare with the times of files. */
+  readonly #startedAt = Date.now()
   #pendingCapture: Promise<StackCapture> | undefined
   /** Undefined until the first capture has a result. */
   lastCapture: StackCapture | undefined
@@ -60,29 +67,39 @@ export class KidStack {
   async #examineKid(): Promise<StackCapture> {
     const capturedAt = performance.now()
     const { sequence } = readStackHeader(this.#read)
-    const wasSignaled = this.#kid.signalIfHandled(stackSignal)
-    const frames = wasSignaled ? await this.#waitForFrames(sequence) : []
     const { pid } = this.#kid
+    const readCpuWaitMs = () => (pid === undefined ? 0 : (cpuTimesOf(pid)?.waitMs ?? 0))
+    const readCall = () => (pid === undefined ? '' : (describeSyscall(pid) ?? ''))
+    const callAtSignal = readCall()
+    const cpuWaitAtSignalMs = readCpuWaitMs()
+    const wasSignaled = this.#kid.signalIfHandled(stackSignal)
+    const record = wasSignaled ? await this.#waitForRecord(sequence) : undefined
+    const isLate =
+      record !== undefined && isLateStack(record, Math.max(0, readCpuWaitMs() - cpuWaitAtSignalMs))
+    const frames = record?.frames ?? []
+    const format = isLate || isEventLoopEntry(frames) ? formatLateFrames : formatFrames
+    const stack = format(frames)
     const capture = {
       capturedAt,
-      stack: formatFrames(frames),
-      call: (frames.length === 0 && pid !== undefined ? describeSyscall(pid) : undefined) ?? '',
+      stack,
+      // Without a record, the kid is still where it was.
+      call: stack.length > 0 ? '' : record === undefined ? readCall() : callAtSignal,
       whyUnavailable: wasSignaled ? '' : explainMissingHandler(pid),
     }
     // The kid may be killed before its source maps have been read.
     this.lastCapture = capture
-    const originalFrames = await applySourceMaps(frames, this.#options)
-    this.lastCapture = { ...capture, stack: formatFrames(originalFrames) }
+    const originalFrames = await applySourceMaps(frames, this.#startedAt, this.#options)
+    this.lastCapture = { ...capture, stack: format(originalFrames) }
     return this.lastCapture
   }
 
-  async #waitForFrames(previousSequence: number): Promise<readonly CompiledFrame[]> {
+  async #waitForRecord(previousSequence: number): Promise<StackRecord | undefined> {
     for (let waitedMs = 0; waitedMs < writeTimeoutMs; waitedMs += pollIntervalMs) {
       await new Promise((resolve) => setTimeout(resolve, pollIntervalMs).unref())
-      const frames = readNewStack(this.#read, previousSequence)
-      if (frames !== undefined) return frames
+      const record = readNewStack(this.#read, previousSequence)
+      if (record !== undefined) return record
     }
-    return []
+    return undefined
   }
 }
 

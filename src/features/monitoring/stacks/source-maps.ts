@@ -22,24 +22,31 @@ const timeoutMs = 3_000
 const maxHeapMegabytes = 256
 const maxAnswerBytes = 262_144
 
-/** Reads the frames from stdin, and writes `[file, line, column]` or null for each to stdout. */
+/** Reads its request from stdin, and writes `[file, line, column]` or null for each frame. */
 const script = String.raw`
-const { readFileSync, writeFileSync } = require('node:fs')
+const { readFileSync, statSync, writeFileSync } = require('node:fs')
 const { SourceMap } = require('node:module')
 const { pathToFileURL } = require('node:url')
 const toUrl = (name, base) => (name.startsWith('/') ? pathToFileURL(name) : new URL(name, base))
 const attempt = (action) => { try { return action() } catch {} }
+const { frames, kidStartedAt } = JSON.parse(readFileSync(0))
+// Not mtime, which tar, rsync and npm set to an older time.
+const readUnchanged = (url) => {
+  const text = readFileSync(url, 'utf8')
+  if (Math.floor(statSync(url).ctimeMs) > kidStartedAt) throw new Error('of another build')
+  return text
+}
 const load = (link, file) => {
   const [, inline] = /^data:[^,]*,(.*)/.exec(link) ?? []
   const base = inline === undefined ? toUrl(link, toUrl(file)) : toUrl(file)
-  const payload = JSON.parse(inline === undefined ? readFileSync(base) : Buffer.from(inline, 'base64'))
+  const payload = JSON.parse(inline === undefined ? readUnchanged(base) : Buffer.from(inline, 'base64'))
   return { map: new SourceMap(payload), root: (payload.sourceRoot ?? '').replace(/[^/]$/, '$&/'), base }
 }
 // An inline map may have been cut. The file has all of it, unless it was compiled in memory.
 const readLink = (file) =>
-  readFileSync(toUrl(file), 'utf8').match(/(?<=^\/\/[#@] sourceMappingURL=)\S+/gm).at(-1)
+  readUnchanged(toUrl(file)).match(/(?<=^\/\/[#@] sourceMappingURL=)\S+/gm).at(-1)
 const maps = new Map()
-const positions = JSON.parse(readFileSync(0)).map(({ file, line, column, mapUrl }) => attempt(() => {
+const positions = frames.map(({ file, line, column, mapUrl }) => attempt(() => {
   if (mapUrl !== '') maps.set(file, attempt(() => load(mapUrl, file)) ?? load(readLink(file), file))
   const { map, root, base } = maps.get(file)
   const { originalSource, originalLine, originalColumn } = map.findEntry(line - 1, column - 1)
@@ -47,13 +54,17 @@ const positions = JSON.parse(readFileSync(0)).map(({ file, line, column, mapUrl 
 }))
 writeFileSync(1, JSON.stringify(positions))`
 
-/** A frame stays as it is if its map cannot be read in time. Never rejects. */
+/**
+ * A frame stays as it is if its map cannot be read in time, or is in a file that has changed since
+ * `kidStartedAt` (Unix milliseconds) and so may belong to another build. Never rejects.
+ */
 export async function applySourceMaps(
   frames: readonly CompiledFrame[],
+  kidStartedAt: number,
   options: Options,
 ): Promise<readonly StackFrame[]> {
   if (frames.every(({ mapUrl }) => mapUrl === '')) return frames
-  const answer = await runScript(frames, options).catch(() => undefined)
+  const answer = await runScript({ frames, kidStartedAt }, options).catch(() => undefined)
   const positions: unknown[] = Array.isArray(answer) ? answer : []
   return frames.map((frame, index) => {
     const position = positions[index]

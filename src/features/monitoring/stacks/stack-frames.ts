@@ -22,6 +22,7 @@ const isNodeFrame = ({ file }: StackFrame) => file === '' || file.startsWith('no
 /** A heap profile ignores `sourceURL`, and has the descriptor that the kid's bundle came from. */
 const isPreforkdFrame = ({ file }: StackFrame) =>
   /(^|\/)preforkd\/(dist|src)\/|\/proc\/self\/fd\/\d+$/.test(file)
+const isRuntimeFrame = (frame: StackFrame) => isNodeFrame(frame) || isPreforkdFrame(frame)
 const isPackageFrame = ({ file }: StackFrame) => file.includes('/node_modules/')
 
 /**
@@ -31,7 +32,7 @@ const isPackageFrame = ({ file }: StackFrame) => file.includes('/node_modules/')
 export function formatFrames(frames: readonly StackFrame[]): string[] {
   const candidates =
     [
-      frames.filter((frame) => !isNodeFrame(frame) && !isPreforkdFrame(frame)),
+      frames.filter((frame) => !isRuntimeFrame(frame)),
       frames.filter((frame) => !isPreforkdFrame(frame)),
     ].find(({ length }) => length > 0) ?? frames
   const appFrames = candidates.filter((frame) => !isPackageFrame(frame))
@@ -39,12 +40,30 @@ export function formatFrames(frames: readonly StackFrame[]): string[] {
   return candidates.filter((frame) => chosen.has(frame)).map(formatFrame)
 }
 
+/** Stands in place of the innermost frame, so that every reader of a stack gets the warning. */
+const lateStackNote = '(in native code or idle; the frames below ran next)'
+
+/**
+ * Formats the frames that ran after the moment in question. Those of Node.js and preforkd alone,
+ * such as `processTimers`, tell nothing about that moment.
+ */
+export function formatLateFrames(frames: readonly StackFrame[]): string[] {
+  return frames.every(isRuntimeFrame) ? [] : [lateStackNote, ...formatFrames(frames)]
+}
+
+/** Whether the event loop has only just called into JavaScript, as it does in an idle kid. */
+export function isEventLoopEntry(frames: readonly StackFrame[]): boolean {
+  return frames.length === 1 && frames.every(isRuntimeFrame)
+}
+
 /**
  * Names the innermost frame and, if that is not the app's own, the app frame that called it. The
  * text follows the word "in".
  */
 export function describeBlockingFrame(stack: readonly string[]): string {
-  const [first = ''] = stack
+  const [first = '', ...rest] = stack
+  // A blocked kid is not idle.
+  if (first === lateStackNote) return `native code, and went on in ${describeBlockingFrame(rest)}`
   const appFrame = stack.find(
     (frame) => !frame.includes('/node_modules/') && !frame.includes('node:'),
   )
@@ -57,7 +76,7 @@ export function describeBlockingFrame(stack: readonly string[]): string {
  */
 export function describeAppFrame(frames: readonly StackFrame[]): string {
   const appFrames = frames.filter(
-    (frame) => !isNodeFrame(frame) && !isPreforkdFrame(frame) && !isPackageFrame(frame),
+    (frame) => !isRuntimeFrame(frame) && !isPackageFrame(frame),
   )
   const [first] = appFrames
   if (first === undefined) return formatFrames(frames)[0] ?? ''

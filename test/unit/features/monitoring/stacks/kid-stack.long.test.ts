@@ -1,6 +1,6 @@
 /** Taking the stack of a real process, through the addon. */
 
-import { spawn } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, readSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,6 +14,7 @@ import {
   explainUnsupportedNode,
   stackSignal,
 } from '../../../../../src/system/processes/stack-signal.js'
+import { readProcessStat } from '../../../../../src/system/processes/stat.js'
 import { shortTempDirectory } from '../../../../support/harness/addresses.js'
 import { waitUntil, withTimeout } from '../../../../support/harness/processes.js'
 import { fixture } from '../../../../support/harness/test-server.js'
@@ -76,6 +77,42 @@ test('KidStack: takes the stack of an endless loop, and concurrent callers share
   t.equal(second, `outer (${file}:2:22)`)
 })
 
+/** Captures the stack of a kid that sleeps until its stdin gets a byte, 300 ms later. */
+async function captureWhileAsleep(stack: KidStack, kid: ChildProcess) {
+  await waitUntil(() => readProcessStat(kid.pid as number)?.state === 'S', 'the kid to sleep')
+  setTimeout(() => kid.stdin?.write('x'), 300)
+  return (await stack.capture()).stack
+}
+
+test('KidStack: the function that runs after a blocking call is not blamed', async (t) => {
+  const code = `
+    function innocent() { for (;;); }
+    ready(); require('node:fs').readSync(0, Buffer.alloc(1)); innocent()`
+  const { stack, kid } = await startKid(t, code)
+  const [note, next] = await captureWhileAsleep(stack, kid)
+  t.equal(note, '(in native code or idle; the frames below ran next)')
+  t.ok(next)
+})
+
+test('KidStack: a kid that waits for events has no stack, although it soon gets one', async (t) => {
+  const { stack, kid } = await startKid(t, 'process.stdin.resume(); setImmediate(ready)')
+  t.strictSame(await captureWhileAsleep(stack, kid), [])
+})
+
+test('KidStack: the function that runs between short native calls is not blamed', async (t) => {
+  const code = `
+    const numbers = Float64Array.from({ length: 300_000 }, Math.random), copy = numbers.slice()
+    function sort() { copy.set(numbers); copy.sort() }
+    function innocent() {}
+    ready(); for (;;) innocent(sort())`
+  const { stack } = await startKid(t, code)
+  let lateCount = 0
+  for (let i = 0; i < 10; i++)
+    if ((await stack.capture()).stack[0]?.startsWith('(in native code')) lateCount++
+  // A sort takes about 20 ms, so one capture in 100 comes in its last 0.2 ms.
+  t.ok(lateCount >= 6, `${lateCount} of 10 captures name native code`)
+})
+
 test('KidStack: a deep stack with long names fits, although its inline map does not', async (t) => {
   const name = 'é'.repeat(2_000)
   const fields = {
@@ -87,9 +124,10 @@ test('KidStack: a deep stack with long names fits, although its inline map does 
   const code = `function ${name}(n) { if (n > 0) ${name}(n - 1); ready(); for (;;); } ${name}(500)`
   const { stack, directory } = await startKid(t, `${code}\n//# sourceMappingURL=${map}`)
   const frames = (await stack.capture()).stack
-  t.equal(frames.length, 20)
+  // The kid may still be in the native call of `ready`.
+  t.equal(frames.filter((frame) => !frame.startsWith('(in native code')).length, 20)
   t.equal(
-    frames[19],
+    frames.at(-1),
     `${'é'.repeat(127)} (${directory}/app.ts:5:3)`,
     'the map is read from the file',
   )

@@ -4,6 +4,8 @@ import { test } from 'tap'
 import {
   describeBlockingFrame,
   formatFrames,
+  formatLateFrames,
+  isEventLoopEntry,
 } from '../../../../../src/features/monitoring/stacks/stack-frames.js'
 
 const format = (...files: string[]) =>
@@ -34,4 +36,15 @@ test("describeBlockingFrame: adds the app's frame if it is not the innermost", a
   t.equal(describeBlockingFrame([app, '/app/b.js']), app)
   t.equal(describeBlockingFrame([library, node]), library)
   t.equal(describeBlockingFrame([node, library, app]), `${node}, called by ${app}`)
+})
+
+test('formatLateFrames: marks what ran next, and drops it if none of it is the app', async (t) => {
+  const timers = { name: 'processTimers', file: 'node:internal/timers', line: 1, column: 2 }
+  const next = { name: 'next', file: '/app.js', line: 3, column: 4 }
+  t.strictSame(formatLateFrames([timers, timers]), [])
+  t.equal(
+    describeBlockingFrame(formatLateFrames([next, timers])),
+    'native code, and went on in next (/app.js:3:4)',
+  )
+  t.strictSame([[timers], [next], [timers, timers]].map(isEventLoopEntry), [true, false, false])
 })
