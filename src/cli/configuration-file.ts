@@ -12,6 +12,7 @@ import { decodeText, isMisdecoded } from '../common/decode-text.js'
 import { followWorkingDirectorySymlink, tryStat } from '../common/directory.js'
 import { summarizeError, UsageError } from '../common/errors.js'
 import { importModule } from '../common/import-module.js'
+import { isStackOverflow } from '../common/stack-overflow.js'
 import { describeValue } from '../options/option-kinds.js'
 import { checkOption, unknownOptionError } from '../options/parse.js'
 import { getOptionDefinition, isOption, type OptionName } from '../options/registry.js'
@@ -170,6 +171,8 @@ async function loadExportedConfig(file: string): Promise<object> {
     exportedConfig = isJson(file) ? await readJson(file) : await evaluateConfigModule(file)
   } catch (error) {
     if (error instanceof UsageError) throw error
+    if (isJson(file) && isStackOverflow(error))
+      throw new UsageError(`configuration file ${file} is too deeply nested`)
     if ((error as NodeJS.ErrnoException).code === 'ERR_UNKNOWN_FILE_EXTENSION') {
       const problem = /\.[cm]?ts$/.test(file)
         ? `is not JavaScript, which is all that Node.js ${process.version} can run: use 22.18 or later`

@@ -1,10 +1,12 @@
 /** The `data` option, which gives settings to a handler. No message here may show its values. */
 
 import { UsageError } from '../../common/errors.js'
+import { isStackOverflow } from '../../common/stack-overflow.js'
 import type { OptionDefinitions } from '../option-definition.js'
 import type { OptionKind } from '../option-kinds.js'
 
 const maxDataMiB = 1
+const maxDataBytes = maxDataMiB * 2 ** 20
 
 /** The option's value. A function holds the JSON, so that printing the options shows no secret. */
 export interface SerializedData {
@@ -25,17 +27,47 @@ interface Loss {
   readonly description: string
 }
 
+/**
+ * Ends a walk as soon as the JSON is sure to be too large. A value that repeats one list or one
+ * string can have more JSON than fits into memory, or than could be visited in a lifetime.
+ */
+class SizeBudget {
+  readonly #label: string
+  #members = 0
+  #characters = 0
+
+  constructor(label: string) {
+    this.#label = label
+  }
+
+  /** @throws UsageError if either total exceeds the limit in bytes */
+  spend(members: number, characters: number): void {
+    this.#members += members
+    this.#characters += characters
+    if (Math.max(this.#members, this.#characters) > maxDataBytes)
+      throw new UsageError(describeLimit(this.#label))
+  }
+}
+
+function describeLimit(label: string): string {
+  return `${label} must be at most ${maxDataMiB} MiB as JSON`
+}
+
 /** Returns the first such part. `ancestors` are the objects that contain `value`. */
-function findLoss(value: unknown, ancestors: Set<object>): Loss | undefined {
+function findLoss(value: unknown, ancestors: Set<object>, budget: SizeBudget): Loss | undefined {
+  const isArray = Array.isArray(value)
+  // Before Object.keys, which makes a string of each index.
+  if (isArray) budget.spend(value.length, 0)
+  if (typeof value === 'string') budget.spend(0, value.length)
   const description = describeLoss(value, ancestors)
   if (description !== undefined) return { path: '', description }
   if (typeof value !== 'object' || value === null) return undefined
-  const isArray = Array.isArray(value)
   ancestors.add(value)
   for (const key of Object.keys(value)) {
     const member = (value as Record<string, unknown>)[key]
+    if (!isArray) budget.spend(1, member === undefined ? 0 : key.length)
     // JSON omits such a property, which then still reads as undefined.
-    const loss = member === undefined && !isArray ? undefined : findLoss(member, ancestors)
+    const loss = member === undefined && !isArray ? undefined : findLoss(member, ancestors, budget)
     if (loss !== undefined) return { ...loss, path: formatKey(key, isArray) + loss.path }
   }
   ancestors.delete(value)
@@ -69,14 +101,14 @@ function describeLoss(value: unknown, ancestors: ReadonlySet<object>): string | 
 
 function serializeData(input: unknown, label: string): Uint8Array {
   try {
-    const loss = findLoss(input, new Set())
+    const loss = findLoss(input, new Set(), new SizeBudget(label))
     if (loss === undefined) return Buffer.from(JSON.stringify(input))
     throw new UsageError(
       `${label} must be a JSON value, but data${loss.path} is ${loss.description}`,
     )
   } catch (error) {
-    if (!(error instanceof RangeError)) throw error
-    throw new UsageError(`${label} is too large or too deeply nested for JSON`)
+    if (!isStackOverflow(error)) throw error
+    throw new UsageError(`${label} is too deeply nested for JSON`)
   }
 }
 
@@ -86,10 +118,8 @@ const dataKind: OptionKind<unknown, SerializedData> = {
   isVerbatim: true,
   parse(input, label) {
     const bytes = serializeData(input, label)
-    if (bytes.length <= maxDataMiB * 2 ** 20) return { getBytes: () => bytes }
-    throw new UsageError(
-      `${label} must be at most ${maxDataMiB} MiB as JSON, not ${bytes.length} bytes`,
-    )
+    if (bytes.length <= maxDataBytes) return { getBytes: () => bytes }
+    throw new UsageError(`${describeLimit(label)}, not ${bytes.length} bytes`)
   },
   format: () => '(not shown)',
 }

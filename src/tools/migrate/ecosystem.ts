@@ -4,10 +4,11 @@ import { readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { extname, resolve } from 'node:path'
 import { parseEnv } from 'node:util'
-import { parse as parseYaml } from 'yaml'
+import { Lexer, Parser, parse as parseYaml } from 'yaml'
 import { decodeText } from '../../common/decode-text.js'
 import { workingDirectory } from '../../common/directory.js'
 import { firstLineOfError, UsageError } from '../../common/errors.js'
+import { isStackOverflow } from '../../common/stack-overflow.js'
 import { explainUnreadableFile, isDirectoryMessage } from '../../system/files/unreadable.js'
 import {
   computedValuePlaceholder,
@@ -204,7 +205,10 @@ async function loadFile(file: string): Promise<LoadedFile> {
   const json = /^\.json[5c]?$/.test(type) ? decodeText(readFileSync(file)) : undefined
   const real = await evaluateFile(file, json, 'real')
   if (typeof real === 'string') {
-    throw new UsageError(`${file} failed to load: ${real}${describeRemedy(real)}`)
+    const reason = isStackOverflow(real)
+      ? 'a value is too deeply nested, or a function calls itself without end'
+      : `${real}${describeRemedy(real)}`
+    throw new UsageError(`${file} failed to load: ${reason}`)
   }
   if (Object.keys(real.variablesRead).length === 0) return { real }
   const probeEvaluations = []
@@ -228,10 +232,26 @@ function describeRemedy(error: string): string {
  */
 const maxAliasCount = 100_000
 
+const maxYamlDepth = 200
+
+/**
+ * `parseYaml` is recursive, and V8 aborts the process if the stack overflows while it compiles a
+ * regular expression. The first stage of the parser has a stack of its own.
+ */
+function rejectDeepYaml(text: string): void {
+  const parser = new Parser()
+  for (const token of new Lexer().lex(text)) {
+    Array.from(parser.next(token))
+    if (parser.stack.length > maxYamlDepth) throw new Error('a value is too deeply nested')
+  }
+}
+
 function readYaml(file: string): unknown {
   try {
+    const text = decodeText(readFileSync(file))
+    rejectDeepYaml(text)
     // pm2's parser supports `<<` merge keys.
-    return parseYaml(decodeText(readFileSync(file)), {
+    return parseYaml(text, {
       merge: true,
       maxAliasCount,
       logLevel: 'error',

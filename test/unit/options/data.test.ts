@@ -50,6 +50,28 @@ test('data: the limit is 1 MiB of JSON, and the depth is bounded', async (t) => 
   t.throws(() => parse(deep), { name: 'UsageError', message: /too deeply nested/ })
 })
 
+test('data: a value whose JSON would be huge is refused without a visit to all of it', async (t) => {
+  const double = (levels: number, leaf: unknown, join: (part: unknown) => unknown) =>
+    Array.from({ length: levels }).reduce(join, leaf)
+  const text = 'x'.repeat(2 ** 19)
+  const unset = Object.fromEntries(Array.from({ length: 100 }, (_, i) => [`a${i}`, undefined]))
+  for (const [what, value] of Object.entries({
+    'a long list': new Array(2 ** 32 - 1),
+    'shared lists': double(40, 1, (part) => [part, part]),
+    'shared objects': double(40, {}, (part) => ({ a: part, b: part })),
+    'a shared string': new Array(10_000).fill(text),
+    'a shared key': new Array(10_000).fill({ [text]: 1 }),
+    'shared undefined properties': double(40, unset, (part) => [part, part]),
+  })) {
+    t.throws(
+      () => parse(value),
+      { name: 'UsageError', message: 'data must be at most 1 MiB as JSON' },
+      what,
+    )
+  }
+  t.equal(toText(new Array(2 ** 19 - 1).fill(1)).length, 2 ** 20 - 1, 'the longest list fits')
+})
+
 test("data: the options do not show it, and the caller's object stays its own", async (t) => {
   const data = { key: 'sesame' }
   const options = parse(data)

@@ -1,11 +1,26 @@
 /** Serializes the data of messages and the values of the store. */
 
 import { types } from 'node:util'
+import { isStackOverflow } from '../../../../common/stack-overflow.js'
 import type { Data } from '../../../../protocol/messaging.js'
 
 /** A typed array such as a Float64Array. Its receiver expects the numbers, not their bytes. */
 export function isArrayOfNumbers(data: Data): boolean {
   return types.isTypedArray(data) && !types.isUint8Array(data)
+}
+
+/** Returns a TypeError that names the cause in place of a stack overflow, or else `error`. */
+export function explainDeepNesting(error: unknown): unknown {
+  if (!isStackOverflow(error)) return error
+  return new TypeError('the value is too deeply nested for JSON', { cause: error })
+}
+
+function stringify(data: Data): string | undefined {
+  try {
+    return JSON.stringify(data)
+  } catch (error) {
+    throw explainDeepNesting(error)
+  }
 }
 
 /**
@@ -14,7 +29,7 @@ export function isArrayOfNumbers(data: Data): boolean {
  */
 export function stringifyData(data: Data): string {
   if (data instanceof Error || types.isNativeError(data)) return stringifyError(data)
-  const text = JSON.stringify(data) as string | undefined
+  const text = stringify(data)
   if (text === undefined) throw new TypeError(`a ${typeof data} cannot be serialized as JSON`)
   // Such as a Map, a Set, Headers or a promise, whose content JSON does not see.
   const isOpaque = text === '{}' && data[Symbol.toStringTag] !== undefined
@@ -41,7 +56,7 @@ export function stringifyValue(value: Data): string {
 export function stringifyAnswer(answer: Data): string | undefined {
   if (answer instanceof Error || types.isNativeError(answer)) return stringifyError(answer)
   try {
-    return JSON.stringify(answer)
+    return stringify(answer)
   } catch (error) {
     // V8 gives this error no code.
     if (error instanceof TypeError && error.message.includes('circular structure')) return undefined

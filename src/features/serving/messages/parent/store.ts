@@ -3,7 +3,7 @@
 import { performance } from 'node:perf_hooks'
 import { isDeepStrictEqual } from 'node:util'
 import type { Data, Expiry, ServerStore, StoreLimits } from '../../../../protocol/messaging.js'
-import { stringifyValue } from '../ipc/json.js'
+import { explainDeepNesting, stringifyValue } from '../ipc/json.js'
 import type { StoreQuestion } from '../protocol.js'
 
 interface StoreEntry {
@@ -64,7 +64,7 @@ export class Store implements ServerStore {
   }
 
   compareAndSet(key: string, expected: Data, value: Data, expiry: Expiry = {}): boolean {
-    if (!isDeepStrictEqual(this.get(key), cloneThroughJson(expected))) return false
+    if (!isSameValue(this.get(key), cloneThroughJson(expected))) return false
     this.set(key, value, expiry)
     return true
   }
@@ -144,6 +144,15 @@ export class Store implements ServerStore {
     if (now < this.#nextSweepAt) return
     this.#nextSweepAt = now + 1_000
     for (const [key, { expiresAt }] of this.#entries) if (expiresAt <= now) this.#removeEntry(key)
+  }
+}
+
+/** The comparison overflows the stack sooner than JSON.stringify does. */
+function isSameValue(one: Data, other: Data): boolean {
+  try {
+    return isDeepStrictEqual(one, other)
+  } catch (error) {
+    throw explainDeepNesting(error)
   }
 }
 

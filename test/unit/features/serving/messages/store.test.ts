@@ -2,6 +2,7 @@
 
 import { Socket } from 'node:net'
 import { test } from 'tap'
+import { encodeFrame } from '../../../../../src/features/serving/messages/ipc/frames.js'
 import { createStoreClient } from '../../../../../src/features/serving/messages/kid/store.js'
 import { Store } from '../../../../../src/features/serving/messages/parent/store.js'
 import {
@@ -100,6 +101,27 @@ test('Store: toSetRequests() exports the values with their remaining lifetime, f
   while (successor.get('soon') !== undefined) await new Promise(setImmediate)
   t.equal(successor.get('later'), 2)
   t.equal([...old.toSetRequests()].length, 2)
+})
+
+test('messages and store: a deeply nested value gets a sentence, not a RangeError', async (t) => {
+  const nest = (levels: number) => JSON.parse('['.repeat(levels) + ']'.repeat(levels))
+  const refusal = { name: 'TypeError', message: 'the value is too deeply nested for JSON' }
+  const deep = nest(100_000)
+  for (const kind of ['message', 'question', 'answer'] as const)
+    t.throws(() => encodeFrame(kind, 'a', 1, deep), refusal, kind)
+  await t.rejects(createStoreClient(async () => {}).set('a', deep), refusal)
+  // Where each step overflows depends on the version of Node.js.
+  const outcomes = new Set<string>()
+  for (let levels = 1_000; levels <= 20_000; levels += 500) {
+    const store = new Store()
+    try {
+      store.set('a', nest(levels))
+      outcomes.add(`${store.compareAndSet('a', nest(levels), 1)}`)
+    } catch (error) {
+      outcomes.add((error as Error).message)
+    }
+  }
+  t.strictSame([...outcomes], ['true', refusal.message])
 })
 
 test('store handover: the new parent takes what fits, and counts the rest', async (t) => {
