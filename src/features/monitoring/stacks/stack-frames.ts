@@ -75,9 +75,7 @@ export function describeBlockingFrame(stack: readonly string[]): string {
  * a callback, so it is followed by its nearest caller in the app that has one.
  */
 export function describeAppFrame(frames: readonly StackFrame[]): string {
-  const appFrames = frames.filter(
-    (frame) => !isRuntimeFrame(frame) && !isPackageFrame(frame),
-  )
+  const appFrames = frames.filter((frame) => !isRuntimeFrame(frame) && !isPackageFrame(frame))
   const [first] = appFrames
   if (first === undefined) return formatFrames(frames)[0] ?? ''
   const named = appFrames.find(({ name }) => name !== '') ?? first
