@@ -16,10 +16,9 @@ t.test(
       const probe = { source: 'here', name: 'made up', parts: [Buffer.from(text, 'latin1')] }
       return explainDifference(probe, servedResponse, ours)?.name
     }
-    t.equal(explainProbe('GET / HTTP/1.1\r\nHost: a\r\nhost: b\r\n\r\n'), 'two Host headers')
-    t.equal(explainProbe('GET /\r\n\r\n'), 'HTTP/0.9')
-    t.equal(explainProbe('GET / HTTP/0.9\r\n\r\n'), 'HTTP/0.9')
-    t.equal(explainProbe('\r\nGET /\r\n\r\n'), 'HTTP/0.9', 'after an empty line')
+    const twoHosts = 'GET / HTTP/1.1\r\nHost: a\r\nhost: b\r\n\r\n'
+    t.equal(explainProbe(twoHosts), 'two Host headers')
+    t.equal(explainProbe('GET /\r\n\r\n'), undefined, 'HTTP/0.9')
     t.equal(explainProbe('GET / HTTP/1.1\r\nHost: a\r\n\r\n'), undefined)
     t.equal(
       explainProbe(`${'GET / HTTP/1.1\r\nHost: a\r\n\r\n'.repeat(2)}`),
@@ -31,28 +30,28 @@ t.test(
       text: servedResponse.text + refusedResponse.text,
     }
     t.equal(
-      explainProbe('GET /\r\n\r\n', servedThenRefused),
-      'HTTP/0.9',
+      explainProbe(twoHosts, servedThenRefused),
+      'two Host headers',
       'rejected after an earlier response',
     )
     const silentClose = { ...refusedResponse, text: servedResponse.text }
     t.equal(
-      explainProbe('GET /\r\n\r\n', silentClose),
-      'HTTP/0.9',
+      explainProbe(twoHosts, silentClose),
+      'two Host headers',
       'closed silently after an earlier response',
     )
     t.equal(
-      explainProbe('GET /\r\n\r\n', { ...refusedResponse, text: '' }),
+      explainProbe(twoHosts, { ...refusedResponse, text: '' }),
       undefined,
       'closed without any response',
     )
-    t.equal(explainProbe('GET /\r\n\r\n', { ...refusedResponse, end: 'open' }), undefined)
+    t.equal(explainProbe(twoHosts, { ...refusedResponse, end: 'open' }), undefined)
     t.equal(
-      explainProbe('GET /\r\n\r\n', { ...refusedResponse, text: `else${refusedResponse.text}` }),
+      explainProbe(twoHosts, { ...refusedResponse, text: `else${refusedResponse.text}` }),
       undefined,
     )
     t.equal(
-      explainProbe('GET /\r\n\r\n', {
+      explainProbe(twoHosts, {
         ...refusedResponse,
         text: refusedResponse.text + servedResponse.text,
       }),

@@ -21,12 +21,6 @@ export const intentionalDifferences: readonly IntentionalDifference[] = [
     covers: (probe) =>
       headsOf(probe).some((head) => [...head.matchAll(/\r\nHost[ \t]*:/gi)].length > 1),
   },
-  {
-    name: 'HTTP/0.9',
-    reason:
-      'a request line without a version, or with this one: its answer has no head, and nobody speaks it',
-    covers: (probe) => /^[^\s:]+ \S+ *(HTTP\/0\.9)?\r?$/m.test(probeText(probe)),
-  },
 ]
 
 /**

@@ -49,7 +49,7 @@ export class ObservedHttpRequest implements ObservedRequest {
     this.url = url
     this.#response = response
     // An HTTP/2 socket is a slow proxy, and counts the bytes of all streams.
-    this.#startOffset = httpVersionMajor === 1 ? socket.bytesWritten : 0
+    this.#startOffset = httpVersionMajor < 2 ? socket.bytesWritten : 0
     this.#observerData = reportRequest(this)
   }
 

@@ -4,16 +4,10 @@ import type { IncomingMessage } from 'node:http'
 import { parseError } from './error-responses.js'
 
 /**
- * Finds errors that Node's parser accepts:
- * - More than one `Host` header. A proxy and the app might each use a different one (RFC 9112, 3.2
- *   requires a 400).
- * - No HTTP version, as in HTTP/0.9, which no current client sends on purpose.
+ * Finds an error that Node's parser accepts: more than one `Host` header. A proxy and the app might
+ * each use a different one (RFC 9112, 3.2 requires a 400).
  */
-export function validateRequestHead({
-  httpVersionMajor,
-  rawHeaders,
-}: IncomingMessage): Error | undefined {
-  if (httpVersionMajor < 1) return parseError('HPE_INVALID_VERSION', 'Invalid HTTP version')
+export function validateRequestHead({ rawHeaders }: IncomingMessage): Error | undefined {
   let hostCount = 0
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const name = rawHeaders[i] as string

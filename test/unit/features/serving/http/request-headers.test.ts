@@ -12,12 +12,12 @@ import {
 const requestWith = (rawHeaders: string[], more = {}) =>
   ({ httpVersionMajor: 1, complete: false, rawHeaders, ...more }) as IncomingMessage
 
-test('validateRequestHead: rejects HTTP/0.9 and a second Host, and nothing else', async (t) => {
+test('validateRequestHead: rejects a second Host, and nothing else', async (t) => {
   t.equal(validateRequestHead(requestWith(['Host', 'host', 'From', 'a', 'Date', 'b'])), undefined)
   const twoHosts = requestWith(['Host', 'a', 'hOST', 'a'])
   t.has(validateRequestHead(twoHosts), { code: 'HPE_UNEXPECTED_HEADER', bytesParsed: 0 })
   const ancient = requestWith([], { httpVersionMajor: 0 })
-  t.has(validateRequestHead(ancient), { code: 'HPE_INVALID_VERSION' })
+  t.equal(validateRequestHead(ancient), undefined, 'HTTP/0.9')
 })
 
 test('isRequestComplete: is false only while a body announced by the headers is incomplete', async (t) => {
