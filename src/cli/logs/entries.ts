@@ -19,6 +19,8 @@ export const levelsByName: Readonly<Record<string, number>> = {
   fatal: 60,
 }
 
+const namesByLevel = new Map(Object.entries(levelsByName).map(([name, level]) => [level, name]))
+
 /** One line of a log file. */
 export interface LogEntry {
   readonly line: string
@@ -88,12 +90,11 @@ export function formatHumanReadable(entry: LogEntry, style: EntryStyle): string 
   const labelPrefix = label === '' ? '' : `${escapeInvisibleCharacters(label)} `
   if (fields === undefined) return `${labelPrefix}${sanitizeLine(line, 'strip')}\n`
   const level = numericLevelOf(fields)
-  const levelName = Object.keys(levelsByName).find((name) => levelsByName[name] === level)
   const colorize = (code: number, part: string) =>
     hasColors ? `\x1b[${code}m${part}\x1b[0m` : part
   const levelText = colorize(
     level >= 50 ? 31 : level >= 40 ? 33 : 2,
-    `${levelName ?? level}`.padEnd(5),
+    `${namesByLevel.get(level) ?? level}`.padEnd(5),
   )
   const prefix = `${colorize(2, formatLocalTime(time))} ${levelText} ${labelPrefix}`
   const lines = formatRecordLines(fields, { colors: 'strip', hasServerName })
@@ -101,8 +102,16 @@ export function formatHumanReadable(entry: LogEntry, style: EntryStyle): string 
   return `${prefix}${lines.join(fields.stream === undefined ? '\n' : `\n${prefix}`)}\n`
 }
 
+/** The lines of a large log share their seconds. */
+let lastSecond = { second: Number.NaN, text: '' }
+
 function formatLocalTime(time: number): string {
-  const date = new Date(time)
+  const second = Math.floor(time / 1_000)
+  if (second !== lastSecond.second) lastSecond = { second, text: formatDate(new Date(time)) }
+  return lastSecond.text
+}
+
+function formatDate(date: Date): string {
   const pad = (number: number) => `${number}`.padStart(2, '0')
   const day = `${date.getFullYear()}-${pad(date.getMonth() + 1)}-${pad(date.getDate())}`
   return `${day} ${pad(date.getHours())}:${pad(date.getMinutes())}:${pad(date.getSeconds())}`

@@ -2,7 +2,8 @@
 
 import { readSync } from 'node:fs'
 
-const chunkBytes = 65_536
+/** The size of a read. */
+export const chunkBytes = 65_536
 const newline = 0x0a
 /** Longer lines are truncated. Escaping makes at most 10 MB of a kid's longest line. */
 export const maxLineBytes = 12 * 1_048_576

@@ -9,12 +9,14 @@ import { createGunzip } from 'node:zlib'
 import { firstLineOfError, SystemError } from '../../common/errors.js'
 import { rotatedPath } from '../../features/monitoring/logs/rotation.js'
 import { type LogEntry, parseEntry } from './entries.js'
-import { createDecoderAt, LineDecoder, readChunks, readLines } from './line-reader.js'
+import { chunkBytes, createDecoderAt, LineDecoder, readChunks, readLines } from './line-reader.js'
 
 /** The step in which a file is searched backwards for the first line to show. */
 const segmentBytes = 262_144
 /** How much text without a timestamp may wait for the next line that has one. */
 const maxLengthWithoutTimestamp = 2 * segmentBytes
+/** The memory for entries that the search keeps, so that their segments are parsed only once. */
+const maxKeptBytes = 8 * 1_048_576
 
 interface OpenFile {
   readonly path: string
@@ -39,6 +41,8 @@ interface FileSegment {
   readonly endOffset: number
   /** No line in it was written later. */
   readonly endTime: number
+  /** All its wanted entries, if the search has kept them. */
+  keptEntries?: LogEntry[] | undefined
 }
 
 /** Which old entries to read. */
@@ -107,6 +111,7 @@ export class LogReader {
       entry.time >= sinceEpochMs && query.matchesFilters(entry)
     const segments: FileSegment[] = []
     let count = 0
+    let keptBytes = 0
     const finish = () => ({
       count,
       batches: this.#readSegments(segments.reverse(), matchesFilters),
@@ -116,14 +121,28 @@ export class LogReader {
       const step = this.#isCompressed(file) ? file.sizeAtOpen : segmentBytes
       let endTime = file.changedAt
       for (let endOffset = file.sizeAtOpen; endOffset > 0; endOffset -= step) {
-        const segment = { file, startOffset: Math.max(0, endOffset - step), endOffset, endTime }
+        const startOffset = Math.max(0, endOffset - step)
+        const segment: FileSegment = { file, startOffset, endOffset, endTime }
         segments.push(segment)
         let startTime: number | undefined
+        if (minCount !== Infinity) segment.keptEntries = []
         // A read error is reported when the segment is read again.
-        for await (const entries of this.#readSegment(segment, () => {})) {
+        const readAgain = () => {
+          segment.keptEntries = undefined
+        }
+        for await (const entries of this.#readSegment(segment, readAgain)) {
           startTime ??= entries[0]?.time
-          if (minCount !== Infinity) count += entries.filter(matchesFilters).length
-          else if (startTime !== undefined) break
+          if (minCount === Infinity) {
+            if (startTime === undefined) continue
+            break
+          }
+          for (const entry of entries.filter(matchesFilters)) {
+            count++
+            // A line is a slice of its chunk's text, which it keeps in memory.
+            keptBytes += Math.max(entry.line.length, chunkBytes)
+            if (keptBytes > maxKeptBytes) readAgain()
+            segment.keptEntries?.push(entry)
+          }
         }
         endTime = startTime ?? endTime
         if (count >= minCount || endTime < sinceEpochMs) return finish()
@@ -163,7 +182,8 @@ export class LogReader {
     isWanted: (entry: LogEntry) => boolean,
   ): AsyncGenerator<LogEntry[]> {
     for (const segment of segments) {
-      const batches = this.#readSegment(segment, this.#onSkipped)
+      const { keptEntries } = segment
+      const batches = keptEntries ? [keptEntries] : this.#readSegment(segment, this.#onSkipped)
       for await (const entries of batches) yield entries.filter(isWanted)
     }
     for (const { fd } of this.#oldFiles) {
@@ -199,7 +219,8 @@ export class LogReader {
             untimed.push(entry)
             untimedLength += line.length + 1
           } else {
-            for (const earlier of takeLinesWithoutTimestamp(entry.time)) entries.push(earlier)
+            if (untimed.length > 0)
+              for (const earlier of takeLinesWithoutTimestamp(entry.time)) entries.push(earlier)
             entries.push(entry)
           }
         }

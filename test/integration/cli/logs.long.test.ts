@@ -50,6 +50,14 @@ test('logs command: lines are formatted for people', async (t) => {
     const entry = parseEntry(JSON.stringify({ time: noon, ...fields }), 0)
     t.equal(formatHumanReadable(entry, style), `2026-01-31 12:00:00 ${expected}\n`)
   }
+  const fields = '"__proto__":{"a":1},"id":9007199254740993'
+  t.equal(
+    formatHumanReadable(
+      parseEntry(`{"level":35,"time":${noon + 1_000},"kid":2,"stream":"stdout",${fields}}`, 0),
+      style,
+    ),
+    '2026-01-31 12:00:01 35    kid 2 | {"__proto__":{"a":1},"id":"9007199254740993"}\n',
+  )
   t.equal(
     formatHumanReadable(parseEntry('{"level":30,"ti', 0), { ...style, label: 'api' }),
     'api {"level":30,"ti\n',
@@ -154,6 +162,28 @@ test('LogReader: skips a hole, truncates an endless line, and names a damaged fi
   const shortLines = lines.map((line) => line.replace(/x+/, 'x'))
   t.strictSame(shortLines, ['oldest', 'after the hole', 'x (truncated: 5 more bytes)', 'hal'])
   t.strictSame(notes, [`the rest of ${path}.1.gz is not shown: incorrect header check`])
+  writeFileSync(path, 'newest\n')
+  t.strictSame(await readOldLines(path, { minCount: 5 }), { lines: ['oldest', 'newest'], notes })
+})
+
+test('LogReader: a search for rare lines parses the log once, and finds frequent ones too', async (t) => {
+  const path = join(shortTempDirectory(t), 'a.log')
+  const times = Array.from({ length: 5_000 }, (_, time) => time)
+  const createLine = (time: number) => `{"level":30,"time":${time},"msg":"${'x'.repeat(200)}"}\n`
+  writeFileSync(path, times.map(createLine).join(''))
+  for (const step of [500, 25, 1]) {
+    const parsedEntries = new Set<object>()
+    const { count, batches } = await new LogReader(path, t.fail).findExistingEntries({
+      sinceEpochMs: 0,
+      minCount: times.length,
+      matchesFilters: (entry) => parsedEntries.add(entry) && entry.time % step === 0,
+    })
+    const found: number[] = []
+    for await (const entries of batches) found.push(...entries.map(({ time }) => time))
+    t.equal(found.join(), times.filter((time) => time % step === 0).join(), `every ${step}th line`)
+    t.equal(count, found.length)
+    if (step === 500) t.equal(parsedEntries.size, times.length)
+  }
 })
 
 test("LogReader: a plain-text line gets the time of the next JSON record, or else the file's mtime", async (t) => {

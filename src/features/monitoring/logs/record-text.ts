@@ -49,19 +49,29 @@ export function formatRecordLines(record: Readonly<JsonObject>, style: RecordSty
     (name === 'event' && isOwnEvent) ||
     name === 'err' ||
     name === 'stack'
-  const appFields = Object.entries(record).filter(([name]) => !isOmitted(name))
-  const details = appFields.length === 0 ? '' : toText(Object.fromEntries(appFields))
-  const parts = [toText(isMessageRepeated ? message : msg), details]
-  const text = parts.filter((part) => part !== '').join(' ')
+  const summary = toText(isMessageRepeated ? message : msg)
+  const details = formatFields(record, isOmitted)
+  const text = summary === '' || details === '' ? summary + details : `${summary} ${details}`
   const prefix = `kid ${typeof kid === 'number' ? kid : '?'} | `
   return splitLines([text, ...stacks], style.colors).map((line) => prefix + line)
 }
 
+/** The fields as one JSON object, or nothing if all are omitted. */
+function formatFields(record: Readonly<JsonObject>, isOmitted: (name: string) => boolean): string {
+  let fields: JsonObject | undefined
+  for (const name of Object.keys(record)) {
+    if (isOmitted(name)) continue
+    fields ??= {}
+    // An assignment would set the prototype.
+    if (name === '__proto__') fields = { ...fields, [name]: record[name] }
+    else fields[name] = record[name]
+  }
+  return fields === undefined ? '' : toText(fields)
+}
+
 function splitLines(texts: readonly string[], colors: RecordStyle['colors']): string[] {
-  return texts
-    .join('\n')
-    .split('\n')
-    .map((line) => sanitizeLine(line, colors))
+  const text = texts.join('\n')
+  return (text.includes('\n') ? text.split('\n') : [text]).map((line) => sanitizeLine(line, colors))
 }
 
 /** pino and bunyan log `err.stack`. */
@@ -80,5 +90,12 @@ function formatStack(stack: unknown): string[] {
 /** A template literal would throw for an object with the key `toString`. */
 function toText(value: unknown): string {
   if (typeof value === 'string') return value
-  return JSON.stringify(value, (_, each: unknown) => (typeof each === 'bigint' ? `${each}` : each))
+  try {
+    return JSON.stringify(value)
+  } catch {
+    // Only for a bigint, because a replacer takes JSON.stringify off its fast path.
+    return JSON.stringify(value, (_, each: unknown) =>
+      typeof each === 'bigint' ? `${each}` : each,
+    )
+  }
 }
