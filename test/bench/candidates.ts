@@ -69,6 +69,8 @@ export interface App {
   /** The first of `ports`. Only the candidate 'ports' has several. */
   readonly port: number
   readonly ports: readonly number[]
+  /** The command of the preforkd build that it was started with. */
+  readonly preforkdCli: string
   /** Where the workers write if they load served/young-generation.mjs. */
   readonly youngGenerationFile: string
   /** Exists only with `logsToFile`. */
@@ -147,8 +149,12 @@ function commandsOf(
   })
   if (spec.options !== undefined) {
     const host = spec.link === undefined ? '127.0.0.1' : nearHost
+    const address = `${host}:${port}${'tlsCert' in spec.options ? '?tls' : ''}`
     return {
-      start: [preforkdCli, '--config', 'options.json', '--listen', `${host}:${port}`],
+      start:
+        server === 'library'
+          ? ['library.mjs', join(root, 'dist/index.js'), address]
+          : [preforkdCli, '--config', 'options.json', '--listen', address],
       // A port in another network namespace cannot be probed.
       hasSilentWorkers: spec.link === undefined,
       stopSignal: 'SIGQUIT',
@@ -172,6 +178,8 @@ function commandsOf(
         reload: (pid) => [preforkdCli, 'reload', '--pid', `${pid}`],
         stopSignal: 'SIGQUIT',
       }
+    case 'library':
+      throw new Error('the library needs options')
     case 'default':
       return { start: [preforkdCli, '--kids', 'auto', 'server.js'], stopSignal: 'SIGQUIT' }
     case 'handler': {
@@ -358,6 +366,7 @@ export async function startApp(
     server,
     port,
     ports,
+    preforkdCli,
     youngGenerationFile: env.YOUNG_GENERATION_FILE,
     outputFile: join(folder, outputName),
     startMs: performance.now() - startedAt,

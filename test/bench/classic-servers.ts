@@ -2,7 +2,7 @@
 
 import { fileURLToPath } from 'node:url'
 import type { AppSpec } from './candidates.js'
-import type { Server } from './results.js'
+import { type Server, serverNames } from './results.js'
 import { clientCount } from './wrk.js'
 
 export interface ClassicRow {
@@ -18,6 +18,8 @@ export interface ClassicTable {
   /** The connections that are open at its end do not count, so slow servers need longer turns. */
   readonly turnSeconds: number
   readonly clients: number
+  /** Only for lasting processes, because the CPU time of one that has exited is not read. */
+  readonly measuresCpu?: boolean
 }
 
 export interface DistantTable extends ClassicTable {
@@ -64,25 +66,35 @@ export const programTable: ClassicTable = {
     { title: 'tcpserver', server: 'tcpserver', spec: echoApp },
     defaultProgramRow,
     ...sizedProgramRows,
+    preforkdRow('Array, `--slots 1`', { ...asArray, slots: 1 }),
     preforkdRow('Shell', inShell),
-    preforkdRow('Shell, `--kids 2 --slots 16`', { ...inShell, kids: 2, slots: 16 }),
   ],
 }
 
-export const classicTables: readonly ClassicTable[] = [
-  {
-    title: 'Preforked workers',
-    turnSeconds: 0.25,
-    clients: clientCount,
-    rows: [
-      { title: 'SCHED_NONE', server: 'cluster-none', spec: echoApp },
-      { title: 'Net::Server::PreFork', server: 'net-server', spec: echoApp },
-      preforkdRow('Handler', handler),
-      preforkdRow('Blocking handler', blockingHandler),
-    ],
-  },
-  programTable,
+export const handlerRow = preforkdRow('Handler', { ...handler, kids: echoApp.workers })
+
+export const blockingHandlerRow = preforkdRow('Blocking handler', {
+  ...blockingHandler,
+  kids: echoApp.workers,
+})
+
+export const workerRows: ClassicTable['rows'] = [
+  { title: serverNames['cluster-none'], server: 'cluster-none', spec: echoApp },
+  { title: serverNames['cluster-rr'], server: 'cluster-rr', spec: echoApp },
+  { title: serverNames['net-server'], server: 'net-server', spec: echoApp },
+  handlerRow,
+  blockingHandlerRow,
+  preforkdRow('Handler, default pool', handler),
 ]
+
+function workerTable(clients: number): ClassicTable {
+  const title = `Preforked, ${clients} clients`
+  return { title, turnSeconds: 0.25, clients, measuresCpu: true, rows: workerRows }
+}
+
+export const workerTables = [workerTable(clientCount), workerTable(4)] as const
+
+export const classicTables: readonly ClassicTable[] = [...workerTables, programTable]
 
 export const clientTables = [
   { kids: 2, clients: 1 },

@@ -17,6 +17,7 @@ import { measurePool } from './measure/autoscaling.js'
 import { measureClassic, measureClients } from './measure/classic.js'
 import { measureDeploys } from './measure/deploys.js'
 import { measureDistant } from './measure/distant.js'
+import { measureFeatures } from './measure/features.js'
 import { measureHarm } from './measure/harm.js'
 import { measureLatency } from './measure/latency.js'
 import { measureLightLoad } from './measure/light-load.js'
@@ -91,6 +92,7 @@ const benchmarks: Readonly<Record<SectionName, (bench: Bench) => Promise<void>>>
   clients: measureClients,
   distant: measureDistant,
   'per-client': measurePerClient,
+  features: measureFeatures,
   memory: measureMemory,
   start: measureStart,
   herd: measureHerd,

@@ -70,7 +70,18 @@ export interface Plan {
   readonly pool: { readonly rounds: number; readonly seconds: number }
   readonly fresh: { readonly rounds: number; readonly seconds: number }
   /** For each server, over all its turns. The sections `clients` and `per-client` use it too. */
-  readonly classic: { readonly warmUpSeconds: number; readonly seconds: number }
+  readonly classic: {
+    readonly warmUpSeconds: number
+    readonly seconds: number
+    /** How many servers of each kind share those seconds, in the tables with CPU time. */
+    readonly freshServers: number
+  }
+  readonly features: {
+    /** For each server. */
+    readonly warmUpSeconds: number
+    readonly rounds: number
+    readonly turnSeconds: number
+  }
   readonly distant: { readonly rounds: number }
   readonly memory: {
     readonly rounds: number
@@ -114,7 +125,8 @@ export const fullPlan: Plan = {
   },
   pool: { rounds: 3, seconds: 12 },
   fresh: { rounds: 7, seconds: 3 },
-  classic: { warmUpSeconds: 3, seconds: 5 },
+  classic: { warmUpSeconds: 3, seconds: 5, freshServers: 3 },
+  features: { warmUpSeconds: 3, rounds: 5, turnSeconds: 0.3 },
   distant: { rounds: 3 },
   memory: { rounds: 3, requests: 300_000, settleSeconds: 2 },
   start: { rounds: 7 },
@@ -146,7 +158,8 @@ export const quickPlan: Plan = {
   throughput: { rounds: 1, slices: 2, sliceMs: 500, warmUpRequests: { 'keep-alive': 1, new: 1 } },
   pool: { rounds: 1, seconds: 2 },
   fresh: { rounds: 1, seconds: 1 },
-  classic: { warmUpSeconds: 1, seconds: 1 },
+  classic: { warmUpSeconds: 1, seconds: 1, freshServers: 1 },
+  features: { warmUpSeconds: 0.2, rounds: 1, turnSeconds: 0.2 },
   distant: { rounds: 1 },
   memory: { rounds: 1, requests: 2_000, settleSeconds: 1 },
   start: { rounds: 1 },

@@ -9,10 +9,12 @@ import type { App } from '../candidates.js'
 import {
   type ClassicRow,
   type ClassicTable,
-  classicTables,
   clientTables,
   echoProgram,
+  programTable,
   rowScenario,
+  workerRows,
+  workerTables,
 } from '../classic-servers.js'
 import { compileEchoClient, runEchoClient } from '../echo-client.js'
 import type { Figures, Server } from '../results.js'
@@ -36,9 +38,23 @@ interface RunningRow {
 export async function measureClassic(bench: Bench): Promise<void> {
   compileEchoClient()
   execFileSync('cc', ['-O2', '-o', echoProgram, join(root, 'test/bench/echo-program.c')])
-  for (const table of classicTables) {
-    const rows = table.rows.filter((row) => isInstalled(bench, row))
-    await withRows(bench, rows, (running) => measureEcho(bench, table, running))
+  await measureWorkers(bench)
+  const rows = programTable.rows.filter((row) => isInstalled(bench, row))
+  await withRows(bench, rows, (running) => measureEcho(bench, programTable, running))
+}
+
+/** Two identical servers can differ by 13 %, so each row spreads its rounds over several. */
+async function measureWorkers(bench: Bench): Promise<void> {
+  const { seconds, freshServers } = bench.plan.classic
+  const rows = workerRows.filter((row) => isInstalled(bench, row))
+  for (let start = 0; start < freshServers; start++) {
+    await withRows(bench, rotate(rows, start), async (running) => {
+      await warmUpEcho(bench, workerTables[0], running)
+      for (const table of workerTables) {
+        const rounds = Math.ceil(seconds / table.turnSeconds / freshServers)
+        await measureRows(bench, table, running, rounds, echoTurn(table), start * rounds)
+      }
+    })
   }
 }
 
@@ -80,16 +96,23 @@ export async function measureEcho(
   table: ClassicTable,
   running: readonly RunningRow[],
 ): Promise<void> {
-  const { seconds, warmUpSeconds } = bench.plan.classic
-  const { turnSeconds, clients } = table
-  for (let second = 0; second < warmUpSeconds; second++)
+  await warmUpEcho(bench, table, running)
+  const rounds = bench.plan.classic.seconds / table.turnSeconds
+  await measureRows(bench, table, running, rounds, echoTurn(table))
+}
+
+async function warmUpEcho(bench: Bench, { clients }: ClassicTable, running: readonly RunningRow[]) {
+  for (let second = 0; second < bench.plan.classic.warmUpSeconds; second++)
     for (const { app } of running)
       await bench.attempt(app.server, () => runEchoClient(app.port, 1, clients))
-  await measureRows(bench, table, running, seconds / turnSeconds, async (port) => {
+}
+
+function echoTurn({ turnSeconds, clients }: ClassicTable) {
+  return async (port: number): Promise<Throughput> => {
     const throughput = await runEchoClient(port, turnSeconds, clients)
     await sleep(1_000 * pauseShare * turnSeconds)
     return throughput
-  })
+  }
 }
 
 /** Gives each row one turn in each round. */
@@ -99,13 +122,16 @@ export async function measureRows(
   running: readonly RunningRow[],
   rounds: number,
   runTurn: (port: number) => Promise<Throughput>,
+  firstRound = 0,
 ): Promise<void> {
-  const measure = async ({ port }: App): Promise<Figures> => {
-    const { requests, perSecond, failed } = await runTurn(port)
+  const measure = async (app: App): Promise<Figures> => {
+    const cpuBeforeUs = table.measuresCpu ? app.cpuTimeUs() : undefined
+    const { requests, perSecond, failed } = await runTurn(app.port)
     if (requests === 0) throw new Error('it has answered no request')
-    return { perSecond, failed }
+    const cpuUs = cpuBeforeUs === undefined ? null : (app.cpuTimeUs() - cpuBeforeUs) / requests
+    return { perSecond, failed, cpuUs }
   }
-  for (let round = 0; round < rounds; round++)
+  for (let round = firstRound; round < firstRound + rounds; round++)
     for (const { title, app } of rotate(running, round))
       await bench.measureInTurns(rowScenario(table, title), round, [app], measure)
 }

@@ -13,19 +13,24 @@ import {
   roundTripMs,
   rowScenario,
   sizedProgramRows,
+  workerTables,
 } from '../classic-servers.js'
 import type { Results, SectionName } from '../results.js'
 import { formatNumber, formatQuartiles, listServers, median, noFigure, Series } from './samples.js'
 
+/** The title of the column with the CPU time per connection. */
+export const cpuColumn = 'CPU, us'
+
 export function renderClassic(results: Results): string[] {
-  const turns = classicTables.map(({ turnSeconds }) => `${turnSeconds} s`).join(' and ')
   const missingTitles = classicTables
     .flatMap((table) =>
       table.rows.filter((row) => seriesOf(results, 'classic', table, row).rounds === 0),
     )
     .map(({ title }) => title)
-  const caption = `${describeDuration(results)} The turns of the two tables last ${turns}.
-    ${missingTitles.length === 0 ? '' : `These were not measured: ${missingTitles.join('; ')}.`}`
+  const caption = `${describeDuration(results)} A turn lasts ${workerTables[0].turnSeconds} s, or
+    ${programTable.turnSeconds} s with a process per connection. Fresh servers that share the time
+    of a preforked row: ${results.plan.classic.freshServers}.
+    ${missingTitles.length === 0 ? '' : `These were not measured: ${[...new Set(missingTitles)].join('; ')}.`}`
   const tables = classicTables.map((table) => renderTable(results, 'classic', table))
   return [wrapText(caption), ...tables, renderClassicHeadline(results)]
 }
@@ -96,7 +101,7 @@ function seriesOf(results: Results, section: SectionName, table: ClassicTable, r
 }
 
 function renderTable(results: Results, section: SectionName, table: ClassicTable): string {
-  const { title, rows } = table
+  const { title, rows, measuresCpu } = table
   const [baseline] = rows
   const baselineSeries = seriesOf(results, section, table, baseline)
   const otherBuilds = listServers(results, ['before'])
@@ -104,20 +109,27 @@ function renderTable(results: Results, section: SectionName, table: ClassicTable
     title,
     'Connections/s',
     `Ratio to ${baseline.title}`,
+    ...(measuresCpu ? [cpuColumn, 'CPU ratio'] : []),
     'Failed',
-    ...otherBuilds.map(() => 'Ratio to the other build'),
+    ...otherBuilds.map(() => `${measuresCpu ? 'CPU ratio' : 'Ratio'} to the other build`),
   ]
   const cells = rows.map((row) => {
     const series = seriesOf(results, section, table, row)
     const perSecond = series.median('perSecond')
-    const ratioTo = (other: Series) => formatQuartiles(series.ratiosTo(other, 'perSecond'))
+    const ratioTo = (other: Series, figure: string) =>
+      row === baseline ? noFigure : formatQuartiles(series.ratiosTo(other, figure))
+    const cpuCells = [formatNumber(series.median('cpuUs')), ratioTo(baselineSeries, 'cpuUs')]
     return [
       row.title,
       formatNumber(perSecond, perSecond < 10 ? 2 : 0),
-      row === baseline ? noFigure : ratioTo(baselineSeries),
+      ratioTo(baselineSeries, 'perSecond'),
+      ...(measuresCpu ? cpuCells : []),
       formatNumber(series.sum('failed')),
       ...otherBuilds.map((server) =>
-        ratioTo(seriesOf(results, section, table, { ...row, server })),
+        ratioTo(
+          seriesOf(results, section, table, { ...row, server }),
+          measuresCpu ? 'cpuUs' : 'perSecond',
+        ),
       ),
     ]
   })

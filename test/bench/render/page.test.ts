@@ -124,7 +124,14 @@ const results: Results = {
     ),
     fresh: section(sample('hello', 'preforkd', { perSecond: 1_500 })),
     classic: section(
-      sample('Preforked workers: Blocking handler', 'preforkd', { perSecond: 15_000 }),
+      sample('Preforked, 32 clients: SCHED_NONE', 'cluster-none', { cpuUs: 80 }),
+      sample('Preforked, 32 clients: node:cluster', 'cluster-rr', { cpuUs: 240 }),
+      sample('Preforked, 32 clients: Handler', 'preforkd', { cpuUs: 100 }),
+      sample('Preforked, 32 clients: Blocking handler', 'preforkd', {
+        perSecond: 15_000,
+        cpuUs: 40,
+      }),
+      sample('Preforked, 4 clients: Handler', 'preforkd', { cpuUs: 200 }),
       sample('A process per connection: tcpserver', 'tcpserver', { perSecond: 2_000, failed: 0 }),
       sample('A process per connection: Array', 'preforkd', { perSecond: 1_500, failed: 3 }),
       sample('A process per connection: Array, `--kids 2 --slots 4`', 'preforkd', { perSecond: 9 }),
@@ -140,6 +147,13 @@ const results: Results = {
     'per-client': section(
       sample('10,000 other connections: the default', 'preforkd', { perSecond: 5_000 }),
       sample('10,000 other connections: `maxPerClient: 8`', 'preforkd', { perSecond: 2_000 }),
+    ),
+    features: section(
+      sample('SCGI handler, small', 'node', { cpuUs: 50 }),
+      sample('SCGI handler, small', 'preforkd', { cpuUs: 75 }),
+      sample('SCGI handler, small', 'library', { cpuUs: 100 }),
+      sample('`logs --since`, large', 'node', { cpuUs: 400_000 }),
+      sample('`logs --since`, large', 'preforkd', { cpuUs: 200_000 }),
     ),
     memory: section(
       sample('express', 'preforkd', { supervisorMb: 25, workerMb: 37 }),
@@ -181,7 +195,7 @@ function renderAll(run: Results): Record<string, string> {
 const collapseSpaces = (text = '') => text.replaceAll(/\s+/g, ' ')
 
 const expectations: readonly [block: string, title: string, text: string][] = [
-  ['method', 'the date and the duration', 'on 2026-01-02 and took 19 min'],
+  ['method', 'the date and the duration', 'on 2026-01-02 and took 20 min'],
   ['method', 'the machine, in ASCII', '2 CPU cores (Chip 9). It used Node.js 22.1.0,'],
   ['method', 'the bounds for noise', 'other programs 5%, steal time 5%, late timers 2%.'],
   ['overload', 'the capacity', 'The capacity is 46.5 requests/s'],
@@ -227,7 +241,21 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ['per-client-headline', 'the cost', '500 us with `maxPerClient`, and 200 us without'],
   ['classic-headline', 'the best pool', '`--kids 4 --slots 4`, with 10 connections/s'],
   ['classic', 'the ratio to tcpserver', '| Array | 1,500 | 0.75 (0.75-0.75) | 3 | |'],
-  ['classic', 'a missing server', 'not measured: SCHED_NONE; Net::Server::PreFork;'],
+  ['classic', 'a missing server', 'not measured: Net::Server::PreFork; Handler, default pool;'],
+  ['classic', 'CPU time', '| Blocking handler | 15,000 | - | 40 | 0.50 (0.50-0.50) |'],
+  ['headlines', 'a handler', 'TCP handler, 32 clients | 100 | 240 | 80 | - | - |'],
+  ['headlines', 'a blocking handler', 'blocking handler | 40 | 240 | 80 | - | - |'],
+  ['headlines', 'a handler with few clients', 'TCP handler, 4 clients | 200 | - | - | - | - |'],
+  [
+    'features',
+    'the command and the library',
+    '| SCGI handler | 50.0 | 1.50 (1.50-1.50) | 2.00 (2.00-2.00) |',
+  ],
+  [
+    'features',
+    'a command without a library call',
+    '| `logs --since` | 400,000 | 0.50 (0.50-0.50) | - |',
+  ],
   ['start', 'time, CPU time and memory', '| pm2 | 1.23 (1.23-1.23) | 300 | - | - | 12.3 |'],
   ['herd', 'context switches', '| preforkd | - | 4.26 | - |'],
   ['herd', 'CPU time against the herd', '| preforkd / SCHED_NONE | - | 1.50 (1.50-1.50) | - |'],

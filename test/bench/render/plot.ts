@@ -54,6 +54,7 @@ const styles: Record<Server, { readonly color: string; readonly marker: string }
   default: cross,
   handler: cross,
   before: cross,
+  library: cross,
   fastify: cross,
   'pm2-fork': cross,
   node: cross,

@@ -5,6 +5,12 @@
 
 import { markdownTable, wrapText } from '../../docs-generator/markdown.js'
 import {
+  blockingHandlerRow,
+  type ClassicTable,
+  handlerRow,
+  workerTables,
+} from '../classic-servers.js'
+import {
   mainServers,
   type SectionName,
   type Server,
@@ -20,6 +26,7 @@ import {
   releases,
 } from '../scenarios.js'
 import { traffics } from '../traffic.js'
+import { cpuColumn } from './classic.js'
 import { RecordedBlock } from './recorded-block.js'
 import { noFigure } from './samples.js'
 
@@ -152,12 +159,33 @@ function headlineRows(page: string): Row[] {
       section: 'ordinary',
       figureOf: (block, server) => ordinaryCpu(block, server === 'preforkd' ? 'inherit' : server),
     },
+    ...workerTables.flatMap(handlerRows),
     {
       title: 'Settled memory in MB, with 4 Express workers',
       section: 'memory',
       figureOf: figureIn('PSS in MB', 'Settled'),
     },
     { title: 'Peak memory in MB', section: 'memory', figureOf: peakMemoryOf },
+  ]
+}
+
+/** The other servers run the echo in `node:net`, so they have the same figure in both rows. */
+function handlerRows({ title, clients }: ClassicTable): Row[] {
+  const cpuOf =
+    (ownRow: string): Row['figureOf'] =>
+    (block, server) =>
+      block.cell(title, server === 'preforkd' ? ownRow : serverNames[server], cpuColumn)
+  return [
+    {
+      title: `CPU microseconds per echo of a TCP handler, ${clients} clients`,
+      section: 'classic',
+      figureOf: cpuOf(handlerRow.title),
+    },
+    {
+      title: 'The same with a blocking handler',
+      section: 'classic',
+      figureOf: cpuOf(blockingHandlerRow.title),
+    },
   ]
 }
 
@@ -204,7 +232,7 @@ function quoteLogLines(block: RecordedBlock): string {
 }
 
 function quoteClassic(block: RecordedBlock): string {
-  const rateOf = (row: string) => block.cell('Preforked workers', row, 'Connections/s')
+  const rateOf = (row: string) => block.cell(workerTables[0].title, row, 'Connections/s')
   return wrapText(`A blocking handler served ${rateOf('Blocking handler')} echo connections per
     second, and an asynchronous one ${rateOf('Handler')}. SCHED_NONE served ${rateOf('SCHED_NONE')},
     and Perl's Net::Server::PreFork ${rateOf('Net::Server::PreFork')}.`)

@@ -31,6 +31,7 @@ import {
 } from '../scenarios.js'
 import { traffics } from '../traffic.js'
 import { renderClassic, renderClients, renderDistant, renderPerClient } from './classic.js'
+import { renderFeatures } from './features.js'
 import { renderHarm } from './harm.js'
 import { renderHerd, renderParent } from './pool-sizes.js'
 import {
@@ -423,6 +424,7 @@ export const sectionRenderers: Readonly<Record<SectionName, (results: Results) =
   clients: renderClients,
   distant: renderDistant,
   'per-client': renderPerClient,
+  features: renderFeatures,
   memory: renderMemory,
   start: renderStart,
   herd: renderHerd,
