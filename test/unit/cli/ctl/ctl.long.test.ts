@@ -342,8 +342,12 @@ test('ctl prompt: Ctrl-C ends the running command first, and then the prompt', a
   t.notOk(stdio.stdin.isRaw)
 })
 
-for (const line of ['ctl stop', 'ctl stop all'])
-  test(`${line}: stops a list although one of its servers exits during the search`, async (t) => {
+for (const [line, names] of Object.entries({
+  'ctl stop': 'ab',
+  'ctl stop all': 'ab',
+  'ctl stop b': 'b',
+}))
+  test(`${line}: reaches the list although one of its servers exits during the search`, async (t) => {
     const { addServer, addList, run } = setUp(t)
     await addServer('a', pidA)
     const crashing = await addServer('b', pidB)
@@ -356,7 +360,10 @@ for (const line of ['ctl stop', 'ctl stop all'])
       { name: 'b', state: 'resting' },
     ])
     t.match(await run(line), /exit 0$/)
-    t.strictSame(list.posts.sort(), ['/stop?name=a', '/stop?name=b'])
+    t.strictSame(
+      list.posts.sort(),
+      [...names].map((name) => `/stop?name=${name}`),
+    )
   })
 
 test('ctl stop: a server outside the list counts, even if its parent exits during the search', async (t) => {
