@@ -89,6 +89,7 @@ export type ReleaseAssessment =
   | 'tooFewGood'
   | 'mostlyNotGood'
   | 'noBaseline' // requests went wrong, and the old release has answered none to compare with
+  | 'tooFewToCompare' // it fails often, and the old release's few failures may be hiding that
   | 'worseThanOld' // but not clearly enough to reject it
 
 /** A server counts as having no traffic if its last request is this old. */
@@ -111,6 +112,8 @@ export const minRequestsToJudge = 10
 /** Enough at the end of a check, if the new release has done nothing but fail. */
 export const minErrorsWithoutSuccess = 5
 const minErrorsIfOldAlsoFails = 50
+/** Among 10 responses, one failure of the old release would excuse two of the new one. */
+export const minResponsesToExcuseFailures = 50
 /** One crash may be bad luck; a second one confirms it. */
 export const minCrashesToFail = 2
 /** Failure rates that differ by less count as the same. That includes none and all. */
@@ -162,13 +165,14 @@ export function judgeRelease(input: VerdictInput): CanaryDecision {
   const isOver = hasEnoughResponses || currentAttempt.ageMs >= defaultCheckDurationMs
   if (!isOver && !hasNoTraffic) return 'wait'
   if (ageMs >= maxCheckDurationMs) return 'deploy'
+  if (looksWorseThanOld(input) || (!hasNoTraffic && hasUnexcusedFailures(input))) return 'wait'
   // A connection may stay open for hours, so it is no use waiting for good ones to end.
-  if (!countsResponses) return looksWorseThanOld(input) ? 'wait' : 'deploy'
+  if (!countsResponses) return 'deploy'
   const awaitsFirstResponse =
     !hasNoTraffic && countEndedRequests(candidate) === 0 && countEndedRequests(old) > 0
   const awaitsMoreResponses =
     !hasNoTraffic && currentAttempt.ageMs < maxLowTrafficCheckMs && isOnCourseToPass(candidate)
-  return awaitsFirstResponse || awaitsMoreResponses || looksWorseThanOld(input) ? 'wait' : 'deploy'
+  return awaitsFirstResponse || awaitsMoreResponses ? 'wait' : 'deploy'
 }
 
 /** Whether a release has too few good responses to pass, but more time is likely to bring them. */
@@ -189,7 +193,15 @@ export function assessRelease(evidence: CanaryEvidence): ReleaseAssessment {
   if (candidate.crashes >= minCrashesToFail) return 'bothCrash'
   if (!isMostlyGood(candidate)) return 'mostlyNotGood'
   if (candidate.succeeded < minRequestsToJudge) return 'tooFewGood'
-  return looksWorse ? 'noBaseline' : 'passed'
+  if (looksWorse) return 'noBaseline'
+  return hasUnexcusedFailures(evidence) ? 'tooFewToCompare' : 'passed'
+}
+
+/** Whether a release fails too often to pass on a small sample, although the old one fails too. */
+function hasUnexcusedFailures(evidence: CanaryEvidence): boolean {
+  const [candidate, old] = compareFailures(evidence)
+  const tolerableRate = Math.max(failureRateMargin, failureRateOf(old))
+  return failureRateOf(candidate) > tolerableRate && candidate.total < minResponsesToExcuseFailures
 }
 
 function isMostlyGood({ succeeded, requests }: ResponseCounts): boolean {

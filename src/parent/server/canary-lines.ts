@@ -7,6 +7,7 @@ import {
   type CanaryEvidence,
   countErrors,
   minRequestsToJudge,
+  minResponsesToExcuseFailures,
   type ReleaseAssessment,
   type ResponseCounts,
 } from '../../core/rollout/verdict.js'
@@ -117,6 +118,7 @@ export function describeCheck(check: CheckResult, whyNotRequested = ''): CheckRe
         ? `${noneGood}; ${counts}`
         : `only ${good}, and it takes more than half to pass; ${counts}`,
     noBaseline: `the old release answered no request to compare with; ${counts}`,
+    tooFewToCompare: `both releases had failures, and it takes ${minResponsesToExcuseFailures} results to compare them; ${counts}`,
     worseThanOld: `the check could not tell whether its code is at fault; ${guard}${counts}`,
   }
   const detail = details[assessment] + crashes

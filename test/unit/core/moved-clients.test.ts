@@ -8,6 +8,7 @@ import {
   type MoveVerdictInput,
 } from '../../../src/core/rollout/moved-clients-verdict.js'
 import type { CoreSettings } from '../../../src/core/settings.js'
+import { describeCheck } from '../../../src/parent/server/canary-lines.js'
 import { broken, type Handler, PooledSimulation } from './pooled-simulation.js'
 import { ofType } from './scenario.js'
 
@@ -119,6 +120,24 @@ test('moved clients: the result and the duration of a reload, by release and cli
     if (result === 'reloaded') continue
     server.advance(5_000)
     t.ok(server.countClientsOf(1) >= clients, `${title}: the old release serves every client`)
+  }
+})
+
+test('moved clients: a broken release that is deployed has never passed', async (t) => {
+  // biome-ignore format: a table
+  const table: [string, retryMs: number, outageMs: number, verdict: string][] = [
+    ['no client reconnects in time',            5_000, 0,      'not checked'],
+    ['the old release fails some that return',  1_000, 3_500,  'did worse'],
+    ['the old release fails all that return',   100,   60_000, 'not checked'],
+  ]
+  for (const [title, retryMs, outageMs, verdict] of table) {
+    const server = Object.assign(new PooledSimulation(12), { retryMs, isOutage: true })
+    server.reload(broken)
+    server.advance(outageMs, () => server.state.rollout === undefined)
+    server.isOutage = false
+    server.finishReload()
+    const verdicts = ofType(server.effects, 'reloaded').map(({ check }) => describeCheck(check))
+    t.match(verdicts, [{ verdict }], title)
   }
 })
 

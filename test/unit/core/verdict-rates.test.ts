@@ -16,9 +16,9 @@ test('reload check: rejects 9 in 10 releases that fail a third of their requests
 
 test('reload check: seldom passes a release that fails a third, where the old one fails 5 %', async (t) => {
   for (const site of sites) {
-    const outcomes = countOutcomes({ ...site, oldFails: 0.05, newFails: 1 / 3 }, 200)
+    const outcomes = countOutcomes({ ...site, oldFails: 0.05, newFails: 1 / 3 }, 500)
     const { worse, rejected } = outcomes
-    t.ok(worse + rejected >= 150, JSON.stringify([site, outcomes]))
+    t.ok(worse + rejected >= 430, JSON.stringify([site, outcomes]))
   }
 })
 

@@ -334,6 +334,10 @@ test('assessRelease: passes a release only with 10 good responses that are the m
     [stats(4, 4), stats(0, 9), 'worseThanOld'],
     [stats(9, 30, { crashes: 2 }), stats(0, 9, { crashes: 1 }), 'worseThanOld'],
     [stats(9, 30), stats(0, 0), 'noBaseline'],
+    [stats(2, 12), stats(1, 12), 'tooFewToCompare'],
+    [stats(2, 12), stats(2, 12), 'passed'],
+    [stats(1, 12), stats(0, 12), 'passed'],
+    [stats(8, 50), stats(4, 50), 'passed'],
     [stats(0, 30, { crashes: 2 }), stats(0, 9, { crashes: 1 }), 'bothCrash'],
   ]
   for (const [candidate, old, assessment] of table)
@@ -364,4 +368,22 @@ test('the check neither ends early nor hides it if a release fails over 10 point
     return judgeRelease(input) !== 'deploy' && assessRelease(input) === 'worseThanOld'
   })
   t.doesNotThrow(() => fc.assert(property))
+})
+
+test("the check waits for 50 results before the old release's failures excuse more of the new one", async (t) => {
+  for (const countsResponses of [true, false]) {
+    const judge = (candidate: ReleaseStats, hasNoTraffic = false) =>
+      judgeRelease(
+        verdictInput(candidate, stats(2, 24), {
+          countsResponses,
+          hasNoTraffic,
+          ageMs: 5_000,
+          currentAttempt: { ageMs: 5_000, goodResponses: candidate.succeeded },
+        }),
+      )
+    t.strictSame(
+      [judge(stats(4, 24)), judge(stats(4, 24), true), judge(stats(8, 50)), judge(stats(2, 24))],
+      ['wait', 'deploy', 'deploy', 'deploy'],
+    )
+  }
 })
