@@ -9,6 +9,7 @@ import type { Service } from '../features/operations/service/service.js'
 import {
   connectToSupervisor,
   isStartedByPreforkd,
+  supervisedVariable,
 } from '../features/operations/service/supervised.js'
 import { isUpgrade } from '../features/operations/service/system/handover-variable.js'
 import type { OptionName } from '../options/registry.js'
@@ -17,9 +18,9 @@ import { releaseFreeMemory, shrinkHeap } from '../system/processes/own-memory.js
 import { type Configuration, checkEmptyAllowFrom } from './configuration.js'
 import { areVariablesStale } from './configuration-environment.js'
 import { detachWhenStarted, withDaemonLogs } from './daemon/detach.js'
-import { daemonVariable, isLaunchingCommandWaiting } from './daemon/reports.js'
+import { daemonVariable, isLaunchingCommandWaiting, sendReport } from './daemon/reports.js'
 import { describeRunningInstance } from './repeated-start.js'
-import { updateCommandRecord, writeCommandRecord } from './state/command-record.js'
+import { rewrittenNames, updateCommandRecord, writeCommandRecord } from './state/command-record.js'
 import { createServerStateName, recordServer, updateServerRecord } from './state/server-record.js'
 import type { TypedCommand } from './typed-command.js'
 
@@ -71,6 +72,18 @@ export async function runService(
     if (hasRecord) updateServerRecord(initialEnv, stateName, updates)
     if (isDaemon) updateCommandRecord(initialEnv, workingDirectory() ?? '/', updates)
   }
+  const describeLaterStarts = (variableNames: readonly string[]): string[] => {
+    const savedNames = rewrittenNames.filter((name) => variableNames.includes(name))
+    const commands = [
+      ...(hasRecord && service.server.options.name ? ['preforkd start NAME'] : []),
+      ...(isDaemon ? ['preforkd startup'] : []),
+    ]
+    const isSaved = savedNames.length > 0 && commands.length > 0
+    return [
+      ...(initialEnv[supervisedVariable] ? ['the list uses them when it restarts the server'] : []),
+      ...(isSaved ? [`${commands.join(' and ')} will use its ${savedNames.join(', ')}`] : []),
+    ]
+  }
   const service: Service = await createServiceFromOptions(readOptions, {
     files: () => [lastConfiguration?.file ?? [], lastConfiguration?.envFiles ?? []].flat(),
     envFiles: () => lastConfiguration?.envFiles ?? [],
@@ -79,6 +92,7 @@ export async function runService(
     upgradeEnv: command?.callerEnv,
     command,
     onEnvironmentUpdated: saveVariables,
+    describeLaterStarts,
     originOf: (name) => lastConfiguration?.origins.get(name as OptionName) ?? '',
     env,
   })
@@ -98,7 +112,11 @@ export async function runService(
   delete process.env[daemonVariable]
   if (isDaemon) detachWhenStarted(service)
   // These come second, because the supervisor's report ends the wait of `--daemon`.
-  service.server.once('ready', () => reportToSupervisor('ready'))
+  let hasBeenReady = false
+  service.server.once('ready', () => {
+    hasBeenReady = true
+    reportToSupervisor('ready')
+  })
   service.server.once('startFailed', () => reportToSupervisor('retrying'))
   // This is a full GC, so do it while the first kid starts and no client is served yet.
   service.server.once('spawn', () => setImmediate(shrinkHeap))
@@ -109,6 +127,10 @@ export async function runService(
     service.server.once('ready', () => saveVariables(command?.callerEnv ?? initialEnv))
   if (isDaemon && !isStartedByPreforkd(initialEnv)) saveCommandAfterLateStart(service, initialEnv)
   await service.run()
+  if (hasBeenReady) return exitCodes.stopped
+  // A job may finish before it counts as up.
+  if (service.hasFinished) reportToSupervisor('ready')
+  else if (isDaemon) sendReport({ type: 'stopped', name: service.server.options.name ?? '' })
   return exitCodes.stopped
 }
 

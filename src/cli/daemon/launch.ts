@@ -112,6 +112,10 @@ function createReportPrinter(): (report: DaemonReport) => number | undefined {
         if (isList) return undefined
         printError(retryNote)
         return exitCodes.kidsCannotStart
+      case 'stopped':
+        printError(`${prefix(report.name)}the server was stopped before it was up`)
+        readyExitCode = exitCodes.failed
+        return isList ? undefined : readyExitCode
       case 'listStarted':
         for (const { name, isRetried } of report.failures) {
           printError(`${name} is not up${isRetried ? `; ${retryNote} ${name}` : ''}`)

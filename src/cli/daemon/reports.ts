@@ -20,6 +20,8 @@ export type DaemonReport =
   | { readonly type: 'slowStart'; readonly name: string; readonly reason: string }
   /** The first start has failed, and the server will try again. */
   | { readonly type: 'retrying'; readonly name: string; readonly reason: string }
+  /** Somebody has stopped a server before it was up. */
+  | { readonly type: 'stopped'; readonly name: string }
   /** A supervisor is about to start its servers, so the first of them to be up is not the last. */
   | { readonly type: 'listStarting' }
   | { readonly type: 'listStarted'; readonly failures: readonly ServerFailure[] }

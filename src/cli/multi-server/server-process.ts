@@ -114,6 +114,7 @@ export class ServerProcess {
       const isRetrying = result === 'retrying'
       // A short job's message may arrive after its exit, but not count for a later start.
       const hasSucceeded = !isRetrying && (this.#child ?? child) === child
+      if (hasSucceeded) settleStart(undefined)
       if (hasSucceeded && Object.keys(this.trialVariables).length > 0)
         this.#callbacks.onVariablesAccepted(this.trialVariables)
       if (this.#child !== child || this.state === 'up') return
@@ -121,18 +122,18 @@ export class ServerProcess {
       if (!isRetrying) resetBudget(this.#restartBudget)
       this.#setState(isRetrying ? 'starting' : 'up')
       if (isRetrying) settleStart('has failed to start, and keeps trying')
-      else {
-        settleStart(undefined)
-        this.startFailure = Promise.resolve(undefined)
-      }
+      else this.startFailure = Promise.resolve(undefined)
     })
     this.#exited = new Promise((resolve) => {
       const onExit = (code: number, outcome: string) => {
         // A failed spawn emits no 'exit' event and is reported separately, so handle only the first
         // report.
         if (this.#child !== child) return
-        // A one-off job may finish before it counts as up.
-        settleStart(code === exitCodes.stopped ? undefined : `has ${outcome}`)
+        const settleAsStopped = () => settleStart('was stopped before it was up')
+        if (code !== exitCodes.stopped) settleStart(`has ${outcome}`)
+        // The message of a job that has finished may still be in the channel.
+        else if (child.connected) child.once('disconnect', settleAsStopped)
+        else settleAsStopped()
         this.#onExit(code, outcome)
         resolve()
       }

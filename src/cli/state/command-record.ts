@@ -24,7 +24,7 @@ export interface CommandRecord {
  * reload moves neither the listeners nor the log. So is NODE_OPTIONS: a debugger's terminal preloads
  * a temporary file with it, and no later start would succeed without that file.
  */
-const rewrittenNames = ['NODE_ENV', 'TZ', 'WEB_CONCURRENCY']
+export const rewrittenNames = ['NODE_ENV', 'TZ', 'WEB_CONCURRENCY']
 
 /** The variables that decide how a server runs. Others are left out, because they may be secret. */
 export function pickServerVariables(env: NodeJS.ProcessEnv): Record<string, string> {

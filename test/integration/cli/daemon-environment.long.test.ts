@@ -138,9 +138,34 @@ test('rollback: says that the variables of a later --update-env return, and they
   rmSync(account.path('current'))
   symlinkSync('2', account.path('current'))
   await account.output(update, { env: { KEY: 'rotated' } })
-  t.match(await account.output(['rollback']), 'later --update-env return with the next reload')
+  t.match(await account.output(['rollback']), /return with the next reload or upgrade; to undo/)
   t.equal(await fetchReport(account), 'revoked')
   await account.output(['reload'])
   t.equal(await fetchReport(account), 'rotated')
+  await stopServers(account)
+})
+
+test('rollback: names each kind of start that uses the variables of a later --update-env', async (t) => {
+  const servers = [{ name: 'a', app: 'current/server.js', kids: 1, reloadCheck: 'off' }]
+  const account = new Account(t, { 'preforkd.config.json': JSON.stringify(servers) })
+  for (const release of [1, 2])
+    account.write(`${release}/server.js`, reportingApp('[env.NODE_ENV, env.KEY]'))
+  const link = (release: string) => {
+    rmSync(account.path('current'), { force: true })
+    symlinkSync(release, account.path('current'))
+  }
+  link('1')
+  await account.output(['-d'], { env: { NODE_ENV: 'old', KEY: 'old' } })
+  link('2')
+  await account.output(update, { env: { NODE_ENV: 'new', KEY: 'new' } })
+  t.match(
+    await account.output(['rollback']),
+    '; the list uses them when it restarts the server; preforkd start NAME and preforkd startup will use its NODE_ENV; to undo that, repeat --update-env with the old values',
+  )
+  t.equal(await fetchReport(account), 'old,old')
+  t.match(await account.output(['startup']), 'NODE_ENV=new')
+  link('1')
+  await account.output(update, { env: { NODE_ENV: 'old', KEY: 'old' } })
+  t.match(await account.output(['startup']), 'NODE_ENV=old', 'the advice works')
   await stopServers(account)
 })

@@ -98,6 +98,29 @@ test('--daemon: prints what a slow start waits for, and SIGINT aborts the start'
   await account.waitUntilEmpty()
 })
 
+test('--daemon: fails if another command stops a server before it is up, but not if a job finishes', async (t) => {
+  const job = { name: 'job', app: 'job.js', listen: 'off', autoRestart: 'off' }
+  const slow = { name: 'slow', app: 'slow.js' }
+  for (const config of [slow, [job, slow]]) {
+    const account = new Account(t, {
+      'job.js': 'process.exit()',
+      'slow.js': "require('node:fs').writeFileSync('began', ''); setInterval(() => {}, 1000)",
+      'preforkd.config.json': JSON.stringify(config),
+    })
+    const run = account.start(['-d'])
+    await waitUntil(() => existsSync(account.path('began')), 'the start to begin')
+    await account.output(['stop', 'slow'])
+    t.equal(await run.ended, 1)
+    t.strictSame(run.stderr.match(/.*before it was up/g), [
+      'preforkd: slow: the server was stopped before it was up',
+    ])
+    await account.waitUntilEmpty()
+    account.write('preforkd.config.json', job)
+    await account.output(['-d'])
+    await account.waitUntilEmpty()
+  }
+})
+
 test('--daemon: a crash of the parent reaches the log, also after a rotation', async (t) => {
   const account = new Account(t, {
     'server.js': `

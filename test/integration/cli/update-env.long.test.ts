@@ -11,6 +11,11 @@ const handler = `
   const { FLAG, KEPT, PREFORKD_X, LISTEN_PIDFDID } = process.env
   if (FLAG === 'bad') throw new Error('bad flag')
   export default (socket) => socket.end([FLAG, KEPT, PREFORKD_X, LISTEN_PIDFDID].join())`
+/** Goes before `handler`. With FLAG=hangs, the start never ends. */
+const hangs = `if (process.env.FLAG === 'hangs' && !process.env.NEVER_HANGS) {
+    (await import('node:fs')).writeFileSync('hanging', '')
+    await new Promise(() => setInterval(() => {}, 1_000))
+  }`
 const server = { handler: './handler.mjs', listen: '127.0.0.1:0', kids: 1 }
 
 test('restart --update-env: the merged variables survive a failed update and an upgrade', async (t) => {
@@ -88,10 +93,6 @@ test('restart --update-env: a server of a list keeps its variables when it is st
 })
 
 test('restart --update-env: a stopped or new server of a list keeps only variables that work', async (t) => {
-  const hangs = `if (process.env.FLAG === 'hangs') {
-      (await import('node:fs')).writeFileSync('hanging', '')
-      await new Promise(() => setInterval(() => {}, 1_000))
-    }`
   const servers = ['a', 'b'].map((name) => ({ ...server, name, reloadCheck: 'off' }))
   const user = new UserSession(t, {
     'handler.mjs': `${hangs}${handler}`,
@@ -113,7 +114,8 @@ test('restart --update-env: a stopped or new server of a list keeps only variabl
   const hanging = user.start('restart a --update-env', { FLAG: 'hangs' })
   await waitUntil(() => existsSync(user.path('hanging')), 'the start to hang')
   t.equal(await askAfterRestart('a'), 'old,,,', 'after a start that was stopped')
-  await hanging.ended
+  t.equal(await hanging.ended, 1)
+  t.match(hanging.stderr, 'the server was stopped before it was up')
 
   user.write('preforkd.config.json', [...servers, { ...server, name: 'c' }])
   await user.run('restart --update-env', 1, { FLAG: 'bad' })
@@ -122,6 +124,27 @@ test('restart --update-env: a stopped or new server of a list keeps only variabl
   await user.run('stop a')
   await user.run('restart a --update-env', 0, { FLAG: 'new' })
   t.equal(await askAfterRestart('a'), 'new,,,')
+  await list.stop(t)
+})
+
+test('restart --update-env: fails if a new server is stopped in its start, and the list drops the variables', async (t) => {
+  const a = { ...server, name: 'a', reloadCheck: 'off', env: { NEVER_HANGS: '1' } }
+  const user = new UserSession(t, {
+    'handler.mjs': `${hangs}${handler}`,
+    'preforkd.config.json': [a],
+  })
+  const list = user.start('', { FLAG: 'old' })
+  await list.logged(/^up: a$/)
+  user.write('preforkd.config.json', [a, { ...server, name: 'b' }])
+  const update = user.start('restart --update-env', { FLAG: 'hangs' })
+  await waitUntil(() => existsSync(user.path('hanging')), 'the start to hang')
+  await user.run('stop b')
+  t.equal(await update.ended, 1)
+  t.match(update.stderr, 'b: the server was stopped before it was up')
+  t.notMatch(update.stdout, 'started')
+  await user.run('start b')
+  const address = (await user.list()).b?.listeners?.[0]?.address
+  t.equal((await new Client(address).outcome).text, 'old,,,')
   await list.stop(t)
 })
 

@@ -37,11 +37,11 @@ export function updatedVariables(): Variables {
   return updates.applied
 }
 
-/** Whether an update is in effect that `env`, an earlier copy of the environment, does not have. */
-export function hasUpdatesSince(env: Readonly<NodeJS.ProcessEnv>): boolean {
-  return Object.entries(updates.applied).some(
-    ([name, value]) => process.env[name] === value && env[name] !== value,
-  )
+/** The names of the updates in effect that `env`, an earlier copy of the environment, lacks. */
+export function listUpdatesSince(env: Readonly<NodeJS.ProcessEnv>): string[] {
+  return Object.entries(updates.applied)
+    .filter(([name, value]) => process.env[name] === value && env[name] !== value)
+    .map(([name]) => name)
 }
 
 /** The same as the callers sent them, for a process that adds the command's variables anew. */

@@ -26,7 +26,7 @@ import { describeRemovedNode } from '../../../system/processes/preforkd-command.
 import { disableCoreDumps, useBatchScheduling } from '../../../system/processes/process.js'
 import {
   type CommandVariables,
-  hasUpdatesSince,
+  listUpdatesSince,
   updateEnvironment,
   type Variables,
 } from './environment-update.js'
@@ -81,6 +81,8 @@ export interface OptionSourceInfo extends Omit<ServiceSource, 'configure' | 'wat
   readonly command?: CommandVariables | undefined
   /** Called when a reload with a caller's variables has succeeded. */
   readonly onEnvironmentUpdated?: (updates: Variables) => void
+  /** Which later starts use these updated variables, in one clause each. */
+  readonly describeLaterStarts?: (variableNames: readonly string[]) => string[]
 }
 
 /**
@@ -223,11 +225,16 @@ export class Service {
       const restoresRelease = parent !== undefined && !isSideBySideCheck(parent.state)
       const result = await server.rollback()
       this.#applyLogLevel()
-      if (!restoresRelease || !hasUpdatesSince(server.readReleaseEnvironment())) return result
+      const names = restoresRelease ? listUpdatesSince(server.readReleaseEnvironment()) : []
+      if (names.length === 0) return result
       // The updates are not discarded, because they may be rotated secrets.
-      const note = 'the variables of a later --update-env return with the next reload or upgrade'
-      const { release, message } = result
-      return { release, message: `${message}; ${note}` }
+      const clauses = [
+        result.message,
+        'the variables of a later --update-env return with the next reload or upgrade',
+        ...(this.#source.describeLaterStarts?.(names) ?? []),
+        'to undo that, repeat --update-env with the old values',
+      ]
+      return { release: result.release, message: clauses.join('; ') }
     })
   }
 
@@ -298,6 +305,11 @@ export class Service {
   /** What `--daemon` prints once the server is ready, besides its address. @internal */
   get startNotice(): InstanceCountNotice | undefined {
     return this.#server.startNotice
+  }
+
+  /** Whether the server stops because its job is done, and not on request. @internal */
+  get hasFinished(): boolean {
+    return this.#server.hasFinished
   }
 
   /** See `Preforker.resize`. */
