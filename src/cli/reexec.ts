@@ -4,7 +4,11 @@
  */
 
 import { setImmediate } from 'node:timers/promises'
-import { toLogicalPath } from '../common/directory.js'
+import {
+  logicalCwdVariable,
+  symlinkedWorkingDirectory,
+  toLogicalPath,
+} from '../common/directory.js'
 import { parentNodeOptions } from './node-options.js'
 
 /** The variable that carries the original NODE_OPTIONS across the exec. */
@@ -21,6 +25,7 @@ export async function reexecWithoutPreloads(): Promise<void> {
   if (savedOptions !== undefined) {
     env.NODE_OPTIONS = savedOptions
     delete env[savedOptionsVariable]
+    delete env[logicalCwdVariable]
     return
   }
   const { NODE_OPTIONS = '' } = env
@@ -34,8 +39,10 @@ export async function reexecWithoutPreloads(): Promise<void> {
     await setImmediate()
     // Without `--`, Node.js would read an --env-file among the arguments: see new-parent.ts.
     const commandLine = [argv0, ...execArgv, '--', toLogicalPath(script), ...args]
+    const logicalCwd = symlinkedWorkingDirectory()
     replaceProcessImage(execPath, commandLine, {
       ...env,
+      ...(logicalCwd && { [logicalCwdVariable]: logicalCwd }),
       NODE_OPTIONS: parentOptions,
       [savedOptionsVariable]: NODE_OPTIONS,
     })

@@ -1,6 +1,6 @@
 /** `preforkd --handler FILE`: runs the server until it is stopped. Resolves to the exit code. */
 
-import { workingDirectory } from '../common/directory.js'
+import { describeUnfollowedSymlink, workingDirectory } from '../common/directory.js'
 import { exitCodes, PreforkdError } from '../common/errors.js'
 import type { LogMessage } from '../common/log-events.js'
 import { createServiceFromOptions } from '../features/create-preforker.js'
@@ -65,6 +65,9 @@ export async function runService(
   const listWarnings = (): LogMessage[] => [
     ...(command?.warnings ?? []).map(
       (message): LogMessage => ({ event: 'config.command_changed', message }),
+    ),
+    ...describeUnfollowedSymlink().map(
+      (message): LogMessage => ({ event: 'release.directory_replaced', message }),
     ),
     ...(lastConfiguration ? checkEmptyAllowFrom(lastConfiguration) : []),
   ]

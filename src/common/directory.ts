@@ -3,15 +3,17 @@
  * symlink such as `current` to the next release, or moves another directory to that path.
  */
 
-import { existsSync, realpathSync, type Stats, statSync } from 'node:fs'
+import { existsSync, lstatSync, realpathSync, type Stats, statSync } from 'node:fs'
 import { basename, delimiter, dirname, join, resolve } from 'node:path'
 
 /**
- * A supervisor or an old parent passes its own logical path in this variable. A server could not
- * find that path if a deploy repoints it during the start.
+ * A supervisor, an old parent or `--daemon` passes its own logical path in this variable. A server
+ * might not find that path if a deploy repoints it during the start.
  */
 export const logicalCwdVariable = 'PREFORKD_LOGICAL_CWD'
 
+/** The working directory as the shell knew it, which a deploy may have made stale. */
+const initialPwd = process.env.PWD ?? ''
 /** The working directory at startup, with symlinks resolved. */
 const initialRealCwd = currentDirectory()
 /** The same directory under the user's path, which may contain symlinks. */
@@ -38,10 +40,50 @@ function currentDirectory(): string | undefined {
  */
 function findLogicalPath(directory: string): string {
   const args = process.argv.slice(1).map((arg) => arg.replace(/^--[\w-]+=/, ''))
-  const names = [process.env.PWD ?? '', ...args.flatMap(listPathAndAncestors)]
+  const names = [initialPwd, ...args.flatMap(listPathAndAncestors)]
   const isAlias = (name: string) =>
     name.startsWith('/') && name !== directory && isSameFile(name, directory)
-  return names.find(isAlias) ?? directory
+  const alias = names.find(isAlias)
+  if (alias !== undefined) return alias
+  const wasJustSwitched = leadsToOtherRelease(initialPwd, directory) && hasNewSymlink(initialPwd)
+  return wasJustSwitched ? initialPwd : directory
+}
+
+/**
+ * Whether `path` goes through a symlink to a directory whose real path differs from `directory` in
+ * one name, as `releases/2/web` does from `releases/1/web`.
+ */
+function leadsToOtherRelease(path: string, directory: string): boolean {
+  const target = path.startsWith('/') ? resolveDirectorySymlinks(path) : path
+  if (target === path || target === resolve(path)) return false
+  const [names, otherNames] = [target.split('/'), directory.split('/')]
+  const differences = names.filter((name, at) => name !== otherNames[at])
+  return names.length === otherNames.length && differences.length === 1
+}
+
+/** Whether a symlink in `path` was created or moved there after this process had started. */
+function hasNewSymlink(path: string): boolean {
+  return listPathAndAncestors(path).some((each) => {
+    try {
+      const stats = lstatSync(each)
+      return stats.isSymbolicLink() && stats.ctimeMs >= performance.timeOrigin
+    } catch {
+      return false
+    }
+  })
+}
+
+/**
+ * A warning if the shell had entered a symlink that was switched before this process started. That
+ * symlink is not followed, because PWD is also stale if a program has spawned this one elsewhere.
+ */
+export function describeUnfollowedSymlink(): string[] {
+  const directory = workingDirectory()
+  const isFixed = directory !== undefined && directory === initialRealCwd
+  if (!isFixed || !leadsToOtherRelease(initialPwd, directory)) return []
+  return [
+    `the server's working directory stays ${directory}, although its PWD ${initialPwd} leads to ${resolveDirectorySymlinks(initialPwd)}; if a deploy switched that symlink before the start, stop the server, type cd ${initialPwd}, and start it again`,
+  ]
 }
 
 function listPathAndAncestors(path: string): string[] {

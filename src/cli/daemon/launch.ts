@@ -5,7 +5,11 @@ import { once } from 'node:events'
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import pTimeout from 'p-timeout'
-import { symlinkedWorkingDirectory, workingDirectory } from '../../common/directory.js'
+import {
+  logicalCwdVariable,
+  symlinkedWorkingDirectory,
+  workingDirectory,
+} from '../../common/directory.js'
 import { exitCodes, firstLineOfError, UsageError } from '../../common/errors.js'
 import { eofTimeoutMs } from '../../parent/kids/output-pipe.js'
 import { close, openPipe } from '../../system/descriptors.js'
@@ -32,10 +36,11 @@ export async function launchDaemon({ argv, env, cwd }: Invocation): Promise<numb
   closeUnnamedFdsOnExec(argv, env)
   const { readFd, writeFd } = openPipe()
   const { nodePath, scriptPath } = resolvePreforkdCommand()
+  // This user may be unable to enter the directory that it is in, so inherit that if possible.
+  const daemonCwd = cwd === workingDirectory() ? symlinkedWorkingDirectory() : cwd
   const daemon = startProcess(nodePath, [...process.execArgv, scriptPath, ...argv], {
-    // This user may be unable to enter the directory that it is in, so inherit that if possible.
-    cwd: cwd === workingDirectory() ? symlinkedWorkingDirectory() : cwd,
-    env: { ...env, [daemonVariable]: '1' },
+    cwd: daemonCwd,
+    env: { ...env, [daemonVariable]: '1', [logicalCwdVariable]: daemonCwd },
     detached: true,
     stdio: ['ignore', writeFd, writeFd],
   })

@@ -32,6 +32,49 @@ test('reload --strict: keeps the old release without traffic, and deploys with i
   await account.waitUntilEmpty()
 })
 
+for (const way of ['a flag', 'NODE_OPTIONS'])
+  test(`reload: follows a symlink that was switched while the server started (preload by ${way})`, async (t) => {
+    const site = new Site(t)
+    site.link('one', { 'app.cjs': appSource('1') })
+    site.write('two', { 'app.cjs': appSource('2') })
+    // The preload stands for the deploy, so that the switch precedes all code of the server.
+    site.write('.', {
+      'deploy.cjs': `const fs = require('node:fs')
+        if (fs.readlinkSync('${site.current}') === 'one') {
+          fs.rmSync('${site.current}')
+          fs.symlinkSync('two', '${site.current}')
+        }`,
+    })
+    const preload = `--require=${site.path('deploy.cjs')}`
+    const env = { PWD: site.current, ...(way === 'NODE_OPTIONS' && { NODE_OPTIONS: preload }) }
+    const flags = way === 'a flag' ? [preload] : []
+    const run = await site.start(['--kids', '1', 'app.cjs'], { cwd: site.current, env, flags })
+    site.link('three', { 'app.cjs': appSource('3') })
+    t.match(await site.ctl('reload'), /^reloaded .*three was not checked.*\n$/)
+    t.equal(await run.exchange(), '3')
+    await run.stop(t)
+  })
+
+test('reload: warns if the symlink in PWD was switched before the start, and does not guess', async (t) => {
+  const site = new Site(t)
+  site.write('one', { 'app.cjs': appSource('1') })
+  site.write('other/project', { 'app.cjs': appSource('0') })
+  site.link('two', { 'app.cjs': appSource('2') })
+  const start = (name: string) =>
+    site.start(['--kids', '1', 'app.cjs'], { cwd: site.path(name), env: { PWD: site.current } })
+  const warning = `stays ${site.path('one')}, although its PWD ${site.current} leads to ${site.path('two')}`
+  const run = await start('one')
+  t.has(await run.logged(RegExp(warning)), { event: 'release.directory_replaced' })
+  t.match(await site.ctl('reload'), warning)
+  t.equal(await run.exchange(), '1')
+  await run.stop(t)
+
+  const spawnedElsewhere = await start('other/project')
+  t.notMatch(await site.ctl('reload'), 'PWD')
+  t.equal(await spawnedElsewhere.exchange(), '0')
+  await spawnedElsewhere.stop(t)
+})
+
 test('upgrade: a symlink that is switched while the new parent starts is still followed', async (t) => {
   const site = new Site(t)
   site.link('one', { 'app.cjs': appSource('1') })
