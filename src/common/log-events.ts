@@ -224,6 +224,7 @@ export const logEvents = [
   // Logged in a kid.
   'preforkd.app.awaiting_listen', // info: The file exports an app, and has not listened for 3 s.
   'preforkd.app.finished', // info: It runs again at the next reload.
+  'preforkd.app.not_listening', // warn: It closed its last server 10 s ago, and still has work.
   'preforkd.app.unexpected_listen', // warn: Only this kid serves the address.
   'preforkd.listener.not_shared', // warn: Add the address to `listen`.
   'preforkd.listener.limit_reached', // warn: Too many shared ports. See limits.md.

@@ -124,7 +124,7 @@ function describeMissedDeadline(state: State, kid: Kid, now: number): string {
   }
   // During a stop, a kid may get `leave` only after the backlog is drained, so count from the stop.
   const missed = `did not exit within ${formatDuration(now - Math.min(since, shutdown.since), 'seconds')}`
-  if (deadlineReason !== 'stop timeout' || !hasBeenUp(kid)) return missed
+  if (deadlineReason !== 'stop timeout' || !(hasBeenUp(kid) || kid.hasShutdownCode)) return missed
   const open = kid.held + kid.parked + kid.detached
   const pending =
     open === 0

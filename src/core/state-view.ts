@@ -24,7 +24,7 @@ type KidLifecycleKey = 'stage' | 'since' | 'upAt' | 'replaceReason' | 'deadline'
 type KidCapacityKey = 'slots' | 'readySlots' | 'fullThreshold' | 'canOvercommit' | 'servedListeners'
 type KidLoadKey = 'order' | 'held' | 'activeBatches' | 'parked' | 'waiting' | 'queued' | 'overload'
 type KidLivenessKey = 'lastStatusAt' | 'ping' | 'inspectedAt'
-type KidExitKey = 'isExitExpected' | 'announcedLeaving'
+type KidExitKey = 'hasShutdownCode' | 'isExitExpected' | 'announcedLeaving'
 
 export interface KidView
   extends ReadonlyPick<

@@ -63,6 +63,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       /** The failed attempts of the first start, and their spawns. Owned by first-start.ts. */
       failedAttempts: 0,
       spawnsBeforeAttempt: 0,
+      /** Whether an attempt has run for long without listening. Owned by portless-apps.ts. */
+      hasRunWithoutPort: false,
       finished: newFinishedKids(),
       /** When a kid was last spawned. */
       lastSpawnAt: Number.NEGATIVE_INFINITY,

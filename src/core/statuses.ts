@@ -50,6 +50,10 @@ export function onStatus(step: Step, kid: Kid, status: Status): Violation {
   const { state, effects } = step
   if (kid.stage === 'killed') return undefined
   if (status.type === 'idle') return onIdle(step, kid, status)
+  if (status.type === 'cleanup') {
+    kid.hasShutdownCode = true
+    return undefined
+  }
   // A kid that is ready, but waits for its generation, has no slots yet.
   if (
     !hasBeenUp(kid) &&

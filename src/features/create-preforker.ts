@@ -27,6 +27,7 @@ import { LatencyHistograms } from './monitoring/metrics/timings.js'
 import { trackRequests } from './monitoring/scoreboard/in-parent.js'
 import { StackCapturer } from './monitoring/stacks/in-parent.js'
 import { createProcessActivitySampler } from './monitoring/stacks/process-activity.js'
+import { recordDetachedChildren } from './operations/kill-children/in-parent.js'
 import { Schedule } from './operations/schedule/in-parent.js'
 import { createHooksFeature } from './operations/service/hooks.js'
 import { warnAboutIgnoredOptions } from './operations/service/ignored-options.js'
@@ -52,6 +53,7 @@ import {
   socketActivation,
 } from './serving/listeners/in-parent.js'
 import { ServerMessages } from './serving/messages/in-parent.js'
+import { markKidsInOutage } from './serving/outages/in-parent.js'
 import { stickySessions } from './serving/sticky/in-parent.js'
 import { createCertificatesFeature } from './serving/tls/in-parent.js'
 
@@ -111,6 +113,8 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     messages,
     ...apps.hooks,
     passDataToKids(),
+    markKidsInOutage(server),
+    recordDetachedChildren(server),
     createCertificatesFeature(),
     stickySessions(),
     clientLimits,

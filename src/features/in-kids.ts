@@ -24,6 +24,10 @@ export const inKids: readonly FeatureEntry[] = [
   [({ dataFd }) => dataFd !== undefined, () => import('./serving/data/in-kids.js')],
   [({ preload }) => preload !== 'off', () => import('./serving/handlers/warm-up.js')],
   [({ loadedFd }) => loadedFd !== undefined, () => import('./operations/watch/in-kids.js')],
+  [
+    ({ descendantsPipes }) => descendantsPipes !== undefined,
+    () => import('./operations/kill-children/in-kids.js'),
+  ],
   [({ serves }) => serves.kind !== 'program', () => import('./serving/messages/in-kids.js')],
   [({ serves }) => serves.kind === 'handler', () => import('./monitoring/metrics/in-kids.js')],
   [({ serves }) => serves.kind === 'app', () => import('./serving/apps/in-kids.js')],

@@ -52,6 +52,7 @@ export type Status =
   | { type: 'failure' }
   | { type: 'awaits'; text: string }
   | { type: 'predrained' }
+  | { type: 'cleanup' }
 
 /** The text of `awaits` for an HTTP request, which the parent can name from the scoreboard. */
 export const AWAITS_REQUEST = 'a request'
@@ -149,7 +150,8 @@ export function parseStatus(line: string): Status | string {
     const text = readText(line, 'awaits '.length)
     return text ? { type: 'awaits', text } : syntaxError(line, '"awaits TEXT" in printable ASCII')
   }
-  if (line === 'pong' || line === 'failure' || line === 'predrained') return { type: line }
+  if (line === 'pong' || line === 'failure' || line === 'predrained' || line === 'cleanup')
+    return { type: line }
   if (line === 'shutdown graceful') return { type: 'shutdown', graceful: true }
   if (line === 'shutdown now') return { type: 'shutdown', graceful: false }
   return syntaxError(line, 'a valid protocol line')
@@ -213,6 +215,7 @@ function parseTextStatus(line: string, type: 'label' | 'client'): Status | strin
  * - `sessions`: whether clients have used the kid's sessions recently, so that it must not retire.
  * - `heap`: a piece of a message for `leakGuard`: see features/monitoring/memory/protocol.ts.
  * - `awaits`, `predrained`: what holds up the command `predrain`, and that nothing does any more.
+ * - `cleanup`: a kid that is still starting has shutdown code. It may precede `idle`.
  * - `failure`: a request or a handler has failed: see core/orders/failing-kids.ts.
  */
 export function formatStatus(status: Status): string {
@@ -257,6 +260,7 @@ export function formatStatus(status: Status): string {
     case 'pong':
     case 'failure':
     case 'predrained':
+    case 'cleanup':
       return `${status.type}\n`
     case 'shutdown':
       return `shutdown ${status.graceful ? 'graceful' : 'now'}\n`

@@ -254,6 +254,8 @@ export function newKid(
     mayHavePendingWork: settings.mayHavePendingWork,
     /** Whether the kid may wait before its drain: see predrain.ts. Urgent changes clear it. */
     mayPredrain: settings.runsApp,
+    /** Whether the kid has reported, while it was starting, that its app listens for SIGTERM. */
+    hasShutdownCode: false,
     /** A memory shortage has set `deadline`, so no option or queue extends it. */
     isMemoryNeeded: false,
     /** The kid missed `readyTimeout` and was sent `leave` before being killed. */

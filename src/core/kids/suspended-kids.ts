@@ -1,5 +1,7 @@
 /** Handles kids that are paused by SIGSTOP or a debugger while they owe an answer. */
 
+import { blocksClientsInDrain } from '../../protocol/drain-deadline.js'
+import type { State } from '../state.js'
 import type { Step } from '../step.js'
 import type { Kid } from './kid-record.js'
 import { killKid } from './termination.js'
@@ -17,14 +19,25 @@ export function onKidSuspended(step: Step, kid: Kid, isDebugged: boolean): void 
   const orderedAt = order === undefined || order.isStanding ? now : order.timeoutStartedAt
   const unansweredMs = now - Math.min(orderedAt, ping?.sentAt ?? now)
   const clientWaitMs = now - (state.overload.unattendedSince ?? now)
+  const timeoutMs = suspensionTimeoutMs(state, kid)
   // Clients need to wait only half the timeout, because other kids were ordered first. With less, a
   // short burst would trigger the kill.
-  if (unansweredMs < timeouts.orderTimeoutMs || clientWaitMs < timeouts.orderTimeoutMs / 2) {
+  if (unansweredMs < timeoutMs || clientWaitMs < timeouts.orderTimeoutMs / 2) {
     reportSparedKid(step, kid)
     return
   }
-  const detail = `did not answer within ${timeouts.orderTimeoutMs} ms, and no other kid can accept connections`
+  const detail = `did not answer within ${timeoutMs} ms, and no other kid can accept connections`
   killKid(step, kid, 'accept timeout', detail)
+}
+
+/**
+ * One copy never has another kid beside it, and its memory may be the only one. So it has as long
+ * as if it were blocked.
+ */
+function suspensionTimeoutMs({ settings }: State, { timeouts }: Kid): number {
+  const { orderTimeoutMs, hangTimeoutMs, mayMissOrderTimeout, mayExceedHangTimeout } = timeouts
+  if (!blocksClientsInDrain(settings) || !mayMissOrderTimeout) return orderTimeoutMs
+  return mayExceedHangTimeout ? Number.POSITIVE_INFINITY : hangTimeoutMs
 }
 
 /** Reports once that `acceptTimeout` or `hangTimeout` has passed without a kill. */

@@ -4,11 +4,12 @@ import type { KidEnding, KillReason } from '../events.js'
 import { recordExitInOutage } from '../listeners/outage.js'
 import { countUnansweredByKid, endOrder } from '../orders/orders.js'
 import { recordExitWithoutRestart } from '../pool/auto-restart.js'
+import { recordExitInFirstStart } from '../pool/portless-apps.js'
 import { backOffAfterExit } from '../pool/spawn-backoff.js'
 import { getListener, type State } from '../state.js'
 import type { HasKids, KidView, StateView } from '../state-view.js'
 import type { Step } from '../step.js'
-import { isClusterWorker, workersOf } from '../units/members.js'
+import { isClusterWorker, primaryOrSelf, workersOf } from '../units/members.js'
 import { hasBeenUp } from './ending.js'
 import type { Kid } from './kid-record.js'
 import { isExiting } from './kid-states.js'
@@ -141,13 +142,20 @@ export function endOldestDrain(step: Step): void {
 
 /**
  * Drains a kid while an operation awaits its exit. A pending kid has no clients, so it gets a
- * short timeout instead of time to finish loading its handler.
+ * short timeout instead of time to finish loading its handler, unless it has shutdown code to run.
  */
 export function drainKidPromptly(step: Step, kid: Kid): void {
   // Kids that call accept() themselves may have clients before they count as up.
   const hasNoClients = kid.stage === 'pending' && step.state.settings.takesOrders
   drainKid(step, kid)
-  if (hasNoClients) markDraining(step, kid, startingKidExitTimeoutMs, 'stop timeout')
+  if (hasNoClients && !hasShutdownCode(step.state, kid))
+    markDraining(step, kid, startingKidExitTimeoutMs, 'stop timeout')
+}
+
+/** The processes of a unit exit in a fixed order, so the listener of one needs them all. */
+function hasShutdownCode(state: State, kid: Kid): boolean {
+  const leader = primaryOrSelf(state, kid) ?? kid
+  return [leader, ...workersOf(state, leader)].some((each) => each.hasShutdownCode)
 }
 
 /** Drains all kids, when the server stops, parks or hands over. */
@@ -192,6 +200,7 @@ export function removeDeadKid(
   step.cachedSnapshot = undefined
   for (const worker of workersOf(state, kid)) drainKid(step, worker)
   effects.push({ type: 'gone', kid: kid.number })
+  recordExitInFirstStart(step, kid, ending)
   // A death in an old or abandoned generation does not count against the current one.
   if (state.phase !== 'running' || kid.generation !== state.generations.current) return
   recordExitWithoutRestart(state, kid, ending)

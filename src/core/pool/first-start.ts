@@ -25,14 +25,15 @@ export function superviseFirstStart(step: Step, backlogLengths: readonly number[
   if (hasKidToSpawn(state)) return true
   if (kids.size > 0) return false
   const failures = ++pool.failedAttempts
-  if (!settings.retriesStart && failures >= maxStartAttempts(state)) {
+  const retriesForever = settings.retriesStart || pool.hasRunWithoutPort
+  if (!retriesForever && failures >= maxStartAttempts(state)) {
     abortStartup(step, backlogLengths)
     return false
   }
   pool.initialKidsLeft = settings.startKids
   pool.spawnsBeforeAttempt = counters.spawns
   resetBudget(pool.budget)
-  if (settings.retriesStart) {
+  if (retriesForever) {
     const retryInMs = retryDelayMs(settings.retryDelay, failures)
     pool.budget.backoffUntil = now + retryInMs
     effects.push({ type: 'startFailed', retryInMs })

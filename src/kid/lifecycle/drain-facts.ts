@@ -83,7 +83,10 @@ export class KidFacts implements DrainFacts {
   }
 
   get #work(): TrackedWork | undefined {
-    return this.#kid.service?.pendingWork?.(isInSignal(this.#state))
+    const { service, startupWork } = this.#kid
+    const isSignalled = isInSignal(this.#state)
+    if (service !== undefined) return service.pendingWork?.(isSignalled)
+    return isSignalled ? startupWork : undefined
   }
 
   peekWork(scope: PendingWorkScope): PendingItem[] {

@@ -5,13 +5,14 @@ import type { Status } from '../../protocol/statuses.js'
 import type { Loop } from '../runtime/loop/loop.js'
 import type { PendingItem } from './drain-rules/pending-items.js'
 import type { ConnectionHolder } from './draining-connections.js'
-import type { KidFeature, KidService } from './feature.js'
+import type { KidFeature, KidService, TrackedWork } from './feature.js'
 import type { SignalledKid } from './shutdown-signal.js'
 
 export interface DrainableKid extends SignalledKid, ConnectionHolder {
   readonly loop: Loop
   readonly features: readonly KidFeature[]
   readonly service: KidService | undefined
+  readonly startupWork: TrackedWork | undefined
   readonly isSetUp: boolean
   readonly isInClusterUnit: boolean
   readonly isInterrupted: boolean

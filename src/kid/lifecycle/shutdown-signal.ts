@@ -78,6 +78,29 @@ export class ShutdownSignal {
     return this.receivedAt !== undefined || hasAppListeners(...this.#chooseSignal)
   }
 
+  /**
+   * Calls `callback` when the app adds its first listener for either signal, or now if a preloaded
+   * module has. That is synchronous, because the app may go on to block.
+   */
+  onFirstListener(callback: () => void): void {
+    const kidListeners = { SIGTERM: this.onSigterm, SIGINT: this.onSigint }
+    const onNewListener = (name: string | symbol): void => {
+      if (name !== 'SIGTERM' && name !== 'SIGINT') return
+      // The count does not include the new listener yet.
+      if (countOtherListeners(name, kidListeners[name]) < countSignalExitListeners()) return
+      process.off('newListener', onNewListener)
+      callback()
+    }
+    if (this.hasOwnListeners) callback()
+    else {
+      process.on('newListener', onNewListener)
+      // The drain adds listeners of its own.
+      this.#kid.handle.signal.addEventListener('abort', () =>
+        process.off('newListener', onNewListener),
+      )
+    }
+  }
+
   /** What shows that the listeners are still running, even if no work of the app is tracked. */
   get pendingItems(): PendingItem[] {
     const newTimers = Math.max(0, countTimers() - this.#timerCountBeforeSignal)

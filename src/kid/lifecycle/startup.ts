@@ -119,6 +119,7 @@ async function startServing(kid: KidProcess): Promise<void> {
   kid.isSetUp = true
   if (kid.drain.hasStarted) return
   kid.isUp = true
+  if (startupInfo.settings.startsInOutage) kid.loop.overload.markEndOfOutage(startupInfo.listeners)
   service.onKidUp?.()
   releaseFreeMemory()
   const capabilities = { next: true, clients: true, pings: true, more: startupInfo.isUnbounded }

@@ -116,7 +116,7 @@ export const clientOptionDefinitions = {
     autoDescription:
       'on for http and scgi, off for tcp; an app skips only GET, HEAD and OPTIONS requests and TLS handshakes, and only in an overload',
     description:
-      'Whether to skip a connection, instead of serving it, if its client has disconnected while it was waiting. An HTTP or SCGI write, such as a POST, is skipped only in an overload, and unless you set on yourself, only if its client is known to have waited. With on, an app also skips connections that were reset before a kid accepted them.',
+      'Whether to skip a connection, instead of serving it, if its client has disconnected while it was waiting. An HTTP or SCGI write, such as a POST, is skipped only in an overload, and unless you set on yourself, only if its client is known to have waited. Unless you set off, a request whose client gave up while no kid ran is skipped too, also by an app. With on, an app also skips connections that were reset before a kid accepted them.',
     consumers: ['kid'],
     excludes: [handlersOnlyConflict],
   },

@@ -12,7 +12,8 @@ const scanIntervalMs = 1_000
 /*
  * A kid leads its own process group, which holds most of its descendants. Those that have left it,
  * such as Puppeteer's browser, can be traced to the kid only while it is alive. So they are
- * recorded once a second, in case it crashes, and again whenever the parent is about to end it.
+ * recorded once a second, in case it crashes, and again whenever the parent is about to end it or
+ * the kid has spawned a `detached` child.
  */
 export class ChildProcesses implements KidResource {
   readonly #getPid: () => number | undefined

@@ -158,10 +158,15 @@ export class KidProcess {
    */
   drain(): 'sent' | 'full' | 'gone' {
     this.#isDraining = true
-    this.#childProcesses?.recordDescendants()
+    this.recordDescendants()
     if (this.pipes !== undefined) return this.pipes.send(formatCommand({ type: 'leave' }))
     this.signal('SIGTERM')
     return 'sent'
+  }
+
+  /** With `killChildren`, records the processes that the kid has started so far. */
+  recordDescendants(): void {
+    this.#childProcesses?.recordDescendants()
   }
 
   /** Stops reading from the kid. */
@@ -176,7 +181,7 @@ export class KidProcess {
 
   /** Sends a signal, unless the process has exited and its pid may have been reused. */
   signal(signal: NodeJS.Signals): void {
-    this.#childProcesses?.recordDescendants()
+    this.recordDescendants()
     if (this.#process?.signal(signal)) this.#sentSignals.add(signal)
     // kill() may fail if the kid runs as another user. Our own kids exit when the command pipe
     // closes.

@@ -38,8 +38,8 @@ export class DrainDeadlineSender {
   sendChange(number: KidNumber): void {
     const { kids, settings } = this.#state
     const kid = kids.get(number)
-    // A kid that is still starting has no clients, and gets only a moment to exit.
-    if (kid === undefined || !hasBeenUp(kid)) {
+    // A kid that is still starting has no clients. Without shutdown code, it exits at once.
+    if (kid === undefined || !(hasBeenUp(kid) || kid.hasShutdownCode)) {
       this.#lastSent.delete(number)
       return
     }

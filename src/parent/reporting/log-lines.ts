@@ -33,6 +33,7 @@ export interface KidLogInfo extends KidActivity {
   readonly pid: number | undefined
   readonly ageMs: number
   readonly wasUp: boolean
+  readonly hasShutdownCode?: boolean
   readonly usedSlots: number
   /** By how much the oldest connection's timeout was extended. NaN if that timeout is off. */
   readonly extensionMs?: number
@@ -84,8 +85,9 @@ export function killLogLine(
     label,
     ...stackField(killedKid),
   }
-  // A kid that is still starting has no connections to lose, so this is not a warning.
-  const level = reason === 'stop timeout' && !killedKid.wasUp ? 'info' : 'warn'
+  // A kid that is still starting has no connections, so it can lose only its shutdown code.
+  const isHarmless = reason === 'stop timeout' && !killedKid.wasUp && !killedKid.hasShutdownCode
+  const level = isHarmless ? 'info' : 'warn'
   return [
     level,
     { event: 'kid.killed', ...fields },

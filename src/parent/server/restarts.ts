@@ -7,7 +7,7 @@ import type { ServerLifecycle } from './lifecycle.js'
 /** Logs why an attempt of the first start has failed, once the output of its kids has been read. */
 export async function logStartRetry(lifecycle: ServerLifecycle, retryInMs: number): Promise<void> {
   const { startupExits, options, parent, reporter } = lifecycle
-  const createError = startupExits.endStartAttempt(options)
+  const createError = startupExits.endStartAttempt(options, parent?.state.pool.hasRunWithoutPort)
   await parent?.actions.outputFlushed
   const { message: reason, cause } = createError()
   // The cause is the kid's stack trace, which was held back so that it is logged only once.

@@ -112,17 +112,22 @@ export class StartupExitTracker {
 
   /**
    * Forgets the exits of a failed attempt, because another one follows. Returns a function that
-   * creates its error, once the last output of its kids has been read.
+   * creates its error, once the last output of its kids has been read. `hasRun`: the app may be a bot
+   * that did start.
    */
-  endStartAttempt(options: Options): () => PreforkdError {
-    const createError = this.#captureStartFailure(options)
+  endStartAttempt(options: Options, hasRun = false): () => PreforkdError {
+    const summary = hasRun ? 'the app has ended without having listened' : undefined
+    const createError = this.#captureStartFailure(options, summary)
     this.#unloggedExits.length = 0
     this.#blamedWorkerDeath = undefined
     this.#timedOutKids.clear()
     return () => createError(true)
   }
 
-  #captureStartFailure(options: Options): (isOutputShown: boolean) => PreforkdError {
+  #captureStartFailure(
+    options: Options,
+    summary = 'no kid can start',
+  ): (isOutputShown: boolean) => PreforkdError {
     const deadKid =
       this.#blamedWorkerDeath ??
       this.#unloggedExits.find(({ isWorker }) => !isWorker) ??
@@ -136,7 +141,7 @@ export class StartupExitTracker {
       const sentence = describeStartFailure(deadKid, timeoutText)
       const lines =
         (isOutputShown ? deadKid.output?.withheldLines : deadKid.output?.recentLines) ?? []
-      return new StartError(`no kid can start: ${sentence}${addressInUseHint(sentence, options)}`, {
+      return new StartError(`${summary}: ${sentence}${addressInUseHint(sentence, options)}`, {
         cause: lines.filter((text) => !text.startsWith(startFailurePrefix)).join('\n'),
       })
     }

@@ -204,6 +204,7 @@ export function getKidLogInfo(parent: ParentView | undefined, number: number): K
     pid,
     ageMs: Math.round(performance.now() - spawnedAt),
     wasUp: kid === undefined || hasBeenUp(kid),
+    hasShutdownCode: kid?.hasShutdownCode === true,
     usedSlots: kid?.held ?? 0,
     extensionMs: hold ? hold.dueAt - hold.startedAt - kid.timeouts.connectionTimeoutMs : 0,
     label: kid === undefined ? '' : getKidLabel(parent, kid),

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { DeployDirectory } from '../../support/harness/deploy.js'
 import { isAlive, waitUntil } from '../../support/harness/processes.js'
-import { CliRun } from '../../support/harness/run.js'
+import { CliRun, startServer } from '../../support/harness/run.js'
 
 /** Starts a plain child, one that ignores SIGTERM, and a detached one with a child of its own. */
 const appSource = `import { spawn } from 'node:child_process'
@@ -70,3 +70,27 @@ test('killChildren: by default, children outlive their kid, as under node', asyn
   t.equal(await run.signalAndWait('SIGTERM'), 0)
   t.ok(children.every(isAlive))
 })
+
+const spawnLine =
+  "fs.writeFileSync('child', String(spawn('sleep', ['600'], { detached: true, stdio: 'ignore' }).pid))"
+
+for (const [title, ending] of [
+  ['just before process.exit()', `${spawnLine}; process.exit(0)`],
+  ['in an exit listener', `process.on('exit', () => ${spawnLine}); process.exit(0)`],
+  ['just before a SIGKILL', `${spawnLine}; process.kill(process.pid, 'SIGKILL')`],
+] as const)
+  test(`killChildren: ends a detached child that was spawned ${title}`, async (t) => {
+    const deploy = new DeployDirectory(
+      t,
+      `import { spawn } from 'node:child_process'
+      import fs from 'node:fs'
+      export default () => { ${ending} }`,
+    )
+    const run = await startServer(t, ['--kill-children', 'on', '--handler', deploy.handler], {
+      cwd: deploy.directory,
+    })
+    await run.exchange()
+    await run.logged(/^kid 1 /)
+    await waitForExits([Number(readFileSync(deploy.path('child'), 'utf8'))])
+    await run.stop(t)
+  })

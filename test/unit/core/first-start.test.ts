@@ -95,3 +95,31 @@ t.test(
     }
   },
 )
+
+const bot = { ...oneApp, runsApp: true, appsCallListen: true, isBacklogLengthKnown: [] }
+const noTimeout = { readyTimeout: Number.POSITIVE_INFINITY }
+
+for (const [title, settings, firstRunSeconds, expectedRuns] of [
+  ['a bot that has run for 10 s is never given up', { ...bot, ...noTimeout }, 10, 6],
+  ['an app that fails within 10 s is given up', { ...bot, ...noTimeout }, 9, 3],
+  ['an app with a readyTimeout is given up', { ...bot, readyTimeout: 60_000 }, 10, 3],
+  ['an app with a port is given up', { ...bot, ...noTimeout, isBacklogLengthKnown: [true] }, 10, 3],
+  [
+    'a bot is not restarted without autoRestart',
+    { ...bot, ...noTimeout, autoRestart: 'off' },
+    10,
+    1,
+  ],
+] as const)
+  t.test(`first start: ${title}`, async (t) => {
+    const scenario = new Scenario(settings)
+    scenario.turn()
+    scenario.advanceSeconds(firstRunSeconds)
+    let runs = 0
+    while (runs < 6 && scenario.state.kids.size > 0) {
+      scenario.reap(++runs)
+      const [retry] = ofType(scenario.turn(), 'startFailed')
+      if (retry !== undefined) scenario.advance(retry.retryInMs)
+    }
+    t.equal(runs, expectedRuns)
+  })

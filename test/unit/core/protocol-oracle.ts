@@ -16,6 +16,8 @@ export function isAllowedStatus(kid: Kid, status: Status): boolean {
   switch (status.type) {
     case 'idle':
       return !isReady
+    case 'cleanup':
+      return true
     case 'accepted':
     case 'failed':
       if (!isUp || kid.order?.seq !== status.seq) return false

@@ -26,8 +26,9 @@ export function watchFiles(server: ServerView): ParentFeature {
   /** The files that each generation's kids have loaded or failed to find. */
   const loadedByGeneration = new Map<number, Set<string>>()
   let watcher: FileWatcher | undefined
-  /** The files that kids have loaded before there was a watcher, as during the first start. */
+  /** The files that kids have loaded before there was a watcher, as during an upgrade. */
   const uncheckedFiles = new Map<string, LoadedFile>()
+  let isUpgrade = false
 
   const onPollingFallback = (reason: string) =>
     server.log.warn(
@@ -45,6 +46,8 @@ export function watchFiles(server: ServerView): ParentFeature {
       { event: 'watch.file_changed' },
       `${escapeInvisibleCharacters(path)} has changed`,
     )
+    // A reload waits for the start before it, which never ends for an app without a port.
+    if (isInFirstStart(server)) server.park()
     // Force the reload, because a developer wants to see the change at once, errors included. A
     // failure is logged.
     void server.service?.reload({ force: true }).catch(() => {})
@@ -123,10 +126,22 @@ export function watchFiles(server: ServerView): ParentFeature {
         env: () => ({ [reportDependenciesVariable]: '1' }),
       }
     },
-    /** Start watching once the server is ready, or has failed to start. */
+    async open(handover) {
+      isUpgrade = handover !== undefined
+    },
+    /** A new parent must not reload before it has taken over. */
+    beforeFirstSpawn() {
+      if (!isUpgrade) updateWatchedFiles()
+    },
     onReady: updateWatchedFiles,
     close: () => void watcher?.close(),
   }
+}
+
+/** Whether a kid is starting, and none has ever been up. */
+function isInFirstStart({ parent }: ServerView): boolean {
+  if (parent === undefined || parent.state.pool.hasEverBeenUp) return false
+  return [...parent.state.kids.values()].some(({ stage }) => stage === 'pending')
 }
 
 /** A file may have changed after the kid read it, e.g. in the middle of a git checkout. */

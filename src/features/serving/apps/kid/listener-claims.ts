@@ -43,6 +43,8 @@ export interface ListenerClaims {
   vacateListener?(listener: number): boolean
   /** The addresses at which the app is still expected to listen. */
   readonly missingAddresses: readonly string[]
+  /** The open listeners for which the app has no server. */
+  readonly unservedListeners: readonly ListenerAddress[]
   /** Stops waiting for the missing addresses. */
   stopWaitingForMissing(): void
   /** Whether the app has claimed all expected listeners. */
@@ -59,6 +61,7 @@ export const noListenerClaims: ListenerClaims = {
   hasClaimedAll: true,
   nextListenTimeoutMs: 0,
   missingAddresses: [],
+  unservedListeners: [],
   claimListeners: () => [],
   releaseListeners() {},
   stopWaitingForMissing() {},
@@ -81,10 +84,14 @@ export class StaticListeners implements ListenerClaims {
   }
 
   get missingAddresses(): string[] {
+    return this.unservedListeners.map(({ path, port }) => path ?? `port ${port}`)
+  }
+
+  get unservedListeners(): ListenerAddress[] {
     const takenListeners = [...this.#claimedListeners.keys()].flat()
-    return [...this.#unclaimedListeners]
-      .filter((listener) => !takenListeners.some((other) => sharesPort(listener, other)))
-      .map(({ path, port }) => path ?? `port ${port}`)
+    return [...this.#unclaimedListeners].filter(
+      (listener) => !takenListeners.some((other) => sharesPort(listener, other)),
+    )
   }
 
   /** Nothing to do: the option `listen` keeps them open. */

@@ -1,4 +1,4 @@
-/** Fails the connections from this process to its own listeners, once it accepts no more. */
+/** Fails the connections from this process to its own listeners while nobody accepts on them. */
 
 import { Socket } from 'node:net'
 import { constants } from 'node:os'
@@ -13,7 +13,7 @@ export function failCallsToSelf(
   sockets: readonly Socket[],
   listeners: readonly ListenerAddress[],
 ): void {
-  refuseNewCalls(listeners)
+  refuseNewCalls(() => listeners)
   for (const socket of sockets) {
     const fd = fdOf(socket)
     if (socket.connecting || socket.bytesRead > 0) continue
@@ -26,21 +26,36 @@ export function failCallsToSelf(
 
 /**
  * Holds back the event `connect`, so that nothing is sent. The next kid would serve a request in
- * the backlog even after a reset, and so each retry of a call that has failed.
+ * the backlog even after a reset, and so each retry of a call that has failed. Returns a function
+ * that removes the patch, which every event of every socket passes.
  */
-function refuseNewCalls(listeners: readonly ListenerAddress[]): void {
-  const { emit } = Socket.prototype
-  Socket.prototype.emit = function (this: Socket, ...args: unknown[]): boolean {
+export function refuseNewCalls(getListeners: () => readonly ListenerAddress[]): () => void {
+  const { prototype } = Socket
+  const ownEmit = Object.hasOwn(prototype, 'emit') ? prototype.emit : undefined
+  const refusedSockets = new WeakSet<Socket>()
+  function emitUnlessRefused(this: Socket, ...args: unknown[]): boolean {
+    // Node.js emits it right after `connect`.
+    if (args[0] === 'ready' && refusedSockets.delete(this)) return false
+    // Looked up each time, because node:domain replaces the inherited method when it is loaded.
+    const emit = ownEmit ?? Object.getPrototypeOf(prototype).emit
     const remote = args[0] === 'connect' ? binding.getPeerName(fdOf(this)) : -1
     if (typeof remote === 'number') return Reflect.apply(emit, this, args)
     const { family, path, host, port } = remote
-    const isOwn = listeners.some((each) =>
+    const isOwn = getListeners().some((each) =>
       family === 'unix' ? each.path === path : isInTcpBacklog(fdOf(this), each),
     )
     if (!isOwn) return Reflect.apply(emit, this, args)
     const target = family === 'unix' ? { address: path } : { address: host, port }
     this.destroy(createError('connect', 'ECONNREFUSED', target))
+    refusedSockets.add(this)
     return false
+  }
+  prototype.emit = emitUnlessRefused
+  return () => {
+    // A library has wrapped it meanwhile.
+    if (prototype.emit !== emitUnlessRefused) return
+    if (ownEmit === undefined) Reflect.deleteProperty(prototype, 'emit')
+    else prototype.emit = ownEmit
   }
 }
 

@@ -80,3 +80,31 @@ test("a kid's queue: an abandoned write is skipped as it is in the backlog", asy
     t.strictSame(skippedAt, expected, title)
   }
 })
+
+test('after an outage: a write is skipped if its client connected in it, and has given up', async (t) => {
+  const aged = (ageMs: number) => ({ ages: { msSinceSent: ageMs, msSinceReceived: ageMs } })
+  const { http, tcp } = listenerNumbers
+  // biome-ignore format: a table
+  const rows: [string, TestKidOptions, Partial<FakeClient>[], listener: number, servedCount: number][] = [
+    ['an app', appSettings, [{ ...lateFin, ...aged(5_000) }], http, 0],
+    ['a handler', byDefault, [{ ...lateFin, ...aged(5_000) }], http, 0],
+    ['SCGI', { ...scgi, ...byDefault }, [{ ...lateFin, ...aged(5_000) }], tcp, 0],
+    ['behind a client that waits', appSettings, [aged(6_000), { ...lateFin, ...aged(5_000) }], http, 1],
+    ['a quick FIN', appSettings, [{ ...quickFin, ...aged(5_000) }], http, 1],
+    ['a reset', appSettings, [{ ...reset, ...aged(5_000) }], http, 1],
+    ['a reset, with an explicit on', explicit, [{ ...reset, ...aged(5_000) }], http, 0],
+    ['a later client', appSettings, [{ ...lateFin, ...aged(500) }], http, 1],
+    ['a Unix socket', appSettings, [{ ...reset, ...aged(-1) }], http, 1],
+    ['raw TCP', appSettings, [{ ...lateFin, ...aged(5_000) }], tcp, 1],
+    ['an explicit off', { ...appSettings, given: ['skipGone'] }, [{ ...lateFin, ...aged(5_000) }], http, 1],
+  ]
+  for (const [title, options, clients, listener, servedCount] of rows) {
+    const kid = new TestKid({ ...options, slots: 2 })
+    Object.assign(kid.io, { peekText: () => 'POST / HTTP/1.1\r\n\r\n' })
+    kid.loop.overload.markEndOfOutage([{ number: listener }])
+    kid.io.advance(1_000)
+    for (const client of clients) kid.connect(1, client, listener)
+    kid.order('accept', clients.length, listener)
+    t.equal(kid.served.length, servedCount, title)
+  }
+})

@@ -3,8 +3,8 @@
 import type { Address } from 'node:cluster'
 import type { KidProcess } from '../../../../../kid/lifecycle/kid-process.js'
 import type { KidStartupInfo } from '../../../../../kid/runtime/loop/startup-info.js'
+import { sendRequestSync } from '../../../../../kid/runtime/request-channel.js'
 import { setCloseOnExec } from '../../../../../system/descriptors.js'
-import { sendRequestSync } from '../../kid/request-channel.js'
 import type { UnitReply, UnitRequest } from '../protocol.js'
 
 /**

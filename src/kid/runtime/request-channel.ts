@@ -1,4 +1,4 @@
-/** The kid's side of the pipes in parent/request-pipes.ts. */
+/** The kid's side of the pipes in parent/kids/request-pipes.ts. */
 
 import {
   maxAtomicWriteBytes,
@@ -6,7 +6,7 @@ import {
   shouldRetryRead,
   waitForDescriptor,
   write,
-} from '../../../../system/descriptors.js'
+} from '../../system/descriptors.js'
 
 /** The timeout of one poll for the reply. Polling repeats until the parent replies or dies. */
 const pollTimeoutMs = 1_000

@@ -2,11 +2,11 @@
  * Two pipes on which a kid sends a one-line request, and blocks until the one-line reply arrives.
  */
 
-import { OutputPipe } from '../../../../parent/kids/output-pipe.js'
-import type { KidResource } from '../../../../parent/kids/spawn/kid-resource.js'
-import { type OpenPipe, openPipePair } from '../../../../parent/kids/spawn/pipes.js'
-import { LineSplitter } from '../../../../protocol/line-splitter.js'
-import { close, setNonBlocking, write } from '../../../../system/descriptors.js'
+import { LineSplitter } from '../../protocol/line-splitter.js'
+import { close, setNonBlocking, write } from '../../system/descriptors.js'
+import { OutputPipe } from './output-pipe.js'
+import type { KidResource } from './spawn/kid-resource.js'
+import { type OpenPipe, openPipePair } from './spawn/pipes.js'
 
 interface RequestHandler<Request> {
   /** The name of such a request in log messages. */

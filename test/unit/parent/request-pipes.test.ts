@@ -1,18 +1,12 @@
 /** The pipes on which a program's kid sends requests to the parent. */
 
 import { type Test, test } from 'tap'
-import { sendRequestSync } from '../../../../../../src/features/serving/apps/kid/request-channel.js'
-import { parseListenerRequest } from '../../../../../../src/features/serving/apps/listen-requests.js'
-import { openRequestPipes } from '../../../../../../src/features/serving/apps/parent/request-pipes.js'
-import {
-  close,
-  isNonBlocking,
-  openPipe,
-  read,
-  write,
-} from '../../../../../../src/system/descriptors.js'
-import { waitUntil } from '../../../../../support/harness/processes.js'
-import { connectKid, isOpen } from '../pipe-client.js'
+import { parseListenerRequest } from '../../../src/features/serving/apps/listen-requests.js'
+import { sendRequestSync } from '../../../src/kid/runtime/request-channel.js'
+import { openRequestPipes } from '../../../src/parent/kids/request-pipes.js'
+import { close, isNonBlocking, openPipe, read, write } from '../../../src/system/descriptors.js'
+import { waitUntil } from '../../support/harness/processes.js'
+import { connectKid, isOpen } from '../features/serving/apps/pipe-client.js'
 
 /** Pipes that accept lines of up to 10 bytes with the newline, except "bad". */
 function openEchoPipes(handle = async (line: string): Promise<unknown> => line) {
