@@ -152,7 +152,8 @@ export class DrainSequence {
   onExit(): void {
     if (!this.hasStarted) return
     this.#connections.completeFlushed()
-    this.#reporter.logUnfinishedWork('finish requests', this.#webSockets.describeCutOutput())
+    const cut = [...this.#webSockets.describeCutOutput(), ...this.#connections.describeCutData()]
+    this.#reporter.logUnfinishedWork('finish requests', cut)
     this.#reporter.logResponsesLeftToKernel()
     this.#dispatch({ type: 'exit' })
   }

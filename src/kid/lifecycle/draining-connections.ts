@@ -30,6 +30,9 @@ export class DrainingConnections {
   readonly #kid: ConnectionHolder
   readonly #context: ConnectionContext
   readonly #descriptions = new WeakMap<Connection, DrainingConnection>()
+  /** `StreamCloser` needs the same object at each poll. */
+  readonly #quietClosables = new WeakMap<DrainingConnection, Closable>()
+  readonly #cutCounts = { output: 0, input: 0 }
 
   constructor(kid: ConnectionHolder, rules: Omit<ConnectionContext, 'kid'>) {
     this.#kid = kid
@@ -60,12 +63,24 @@ export class DrainingConnections {
     return this.#raw.length > 0
   }
 
-  /** The raw connections that may be closed, because they are quiet. */
+  /**
+   * The raw connections that may be closed, because they are quiet. A client that has stalled gets
+   * as much time as a slow one, because the app's `server.close()` would wait for it under Node.js.
+   */
   get quiet(): Closable[] {
-    const { isPastStallDeadline } = this.#kid.connections.parking
-    return this.#toClosables(
-      this.#raw.filter((each) => each.isQuiet && (isPastStallDeadline || !isOutputHeld(each))),
-    )
+    const { isPastLingerDeadline } = this.#kid.connections.parking
+    return this.#raw
+      .filter((each) => each.isQuiet && (isPastLingerDeadline || !isOutputHeld(each)))
+      .map((each) => this.#toQuietClosable(each))
+  }
+
+  /** What the quiet connections still had when they were closed. */
+  describeCutData(): PendingItem[] {
+    const { output, input } = this.#cutCounts
+    return [
+      ...describePendingCount(output, "a stalled client's output", "stalled clients' output"),
+      ...describePendingCount(input, "a client's unread input", "clients' unread input"),
+    ]
   }
 
   /** When a raw connection last carried data. -Infinity without one. */
@@ -133,6 +148,17 @@ export class DrainingConnections {
 
   get #inUse(): DrainingConnection[] {
     return this.all.filter((each) => each.isInUse)
+  }
+
+  #toQuietClosable(quiet: DrainingConnection): Closable {
+    const destroy = () => {
+      if (isOutputHeld(quiet)) this.#cutCounts.output++
+      if (quiet.connection.servedConnection?.socket?.readableLength) this.#cutCounts.input++
+      quiet.connection.destroy()
+    }
+    const closable = this.#quietClosables.get(quiet) ?? { destroy }
+    this.#quietClosables.set(quiet, closable)
+    return closable
   }
 
   /** Omits `webSockets`. A handler's connections still wait for its promise, whatever that awaits. */

@@ -44,7 +44,7 @@ export class DrainingWebSockets {
     const maxStallMs = isPastStallDeadline ? idleAfterMs : Infinity
     const { webSockets, busyRelays } = this.#connections
     const isFlushing = (each: ServedConnection) =>
-      each.hasBufferedOutput ? (each.outputStallMs ?? 0) < maxStallMs : busyRelays.has(each)
+      this.#wouldCutOutput(each) ? (each.outputStallMs ?? 0) < maxStallMs : busyRelays.has(each)
     return webSockets
       .filter((each) => !(hasTime && isFlushing(each)))
       .map((each) => this.#toClosable(each))
@@ -52,9 +52,15 @@ export class DrainingWebSockets {
 
   /** For the exit, which also cuts the output of those that are still open. */
   describeCutOutput(): PendingItem[] {
-    const open = this.#connections.webSockets.filter((each) => each.hasBufferedOutput)
+    const open = this.#connections.webSockets.filter((each) => this.#wouldCutOutput(each))
     const count = this.#cutCount + open.length
     return describePendingCount(count, "a WebSocket's output", "WebSockets' output")
+  }
+
+  /** While new clients wait, no descriptor lingers to protect what the kernel has yet to send. */
+  #wouldCutOutput(connection: ServedConnection): boolean {
+    if (connection.hasBufferedOutput) return true
+    return this.#isBlockingClients() && connection.outputStallMs !== undefined
   }
 
   #toClosable(connection: ServedConnection): Closable {
@@ -64,7 +70,7 @@ export class DrainingWebSockets {
   }
 
   #close(connection: ServedConnection): void {
-    const isCut = connection.hasBufferedOutput
+    const isCut = this.#wouldCutOutput(connection)
     if (isCut) this.#cutCount++
     // A client that never closes, such as a sleeping phone, must not keep all others waiting. Nor
     // may one that is too slow for its feed hold the exit, for output that is cut anyway.

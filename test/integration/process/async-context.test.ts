@@ -375,9 +375,15 @@ withServer(
     alice.send('later')
     await alice.waitFor(/(<\w+>){4}/)
     // From Node.js 24 on, `enterWith` does not outlast its callback, so all are undefined.
-    const [, atOnce, afterWait, later] = (await alice.end()).text.match(/\w+/g) ?? []
+    alice.socket.resetAndDestroy()
+    const [, atOnce, afterWait, later] = (await alice.outcome).text.match(/\w+/g) ?? []
     t.equal(afterWait, atOnce)
     t.equal(later, atOnce?.replace('alice', 'carol'), 'a login that has waited stays in force')
+    await served.logged(/^close as/)
+    t.strictSame(
+      served.log.map(({ msg }) => msg).filter((msg) => /^(error|close) as/.test(msg)),
+      [`error as ${later}`, `close as ${later}`],
+    )
   },
 )
 

@@ -6,6 +6,7 @@ import type { Socket } from 'node:net'
 import { type Test, test } from 'tap'
 import { fetchBody } from '../../support/clients/http.js'
 import { portOf } from '../../support/clients/tcp.js'
+import { posixSkipReason } from '../../support/harness/posix-only.js'
 import { letTimePass, withTimeout } from '../../support/harness/processes.js'
 import { CliRun, fixture } from '../../support/harness/run.js'
 import { unexpectedWarnings } from '../../support/harness/unexpected-warnings.js'
@@ -86,6 +87,16 @@ test('drain: WebSockets', async (t) => {
       t.strictSame(warningsOf(run), [cutWarning])
     },
   )
+
+  const kernelTitle = 'drain: a reload of one copy logs what the kernel has yet to send'
+  void t.test(kernelTitle, { skip: posixSkipReason(kernelTitle) }, async (t) => {
+    const run = await start(t, '--single')
+    await openWebSocket(t, run, '/medium')
+    run.signal('SIGHUP')
+    await run.logged(/^reloaded/)
+    await run.stop(t)
+    t.strictSame(warningsOf(run), [cutWarning])
+  })
 
   void t.test(
     'drain: a stalled WebSocket leaves time for the save that follows its close',

@@ -54,42 +54,65 @@ for (const kind of ['http', 'https']) {
   )
 }
 
-const heldOutputTitle = 'reload: a raw connection is not quiet while the kernel holds its output'
-t.test(heldOutputTitle, { skip: posixSkipReason(heldOutputTitle) }, async (t) => {
-  const { run, address } = await start(t, 'pushes', ['--leave-timeout', '2m'])
-  const socket = connect(address).on('error', ignore)
-  await once(socket, 'readable')
-  run.signal('SIGHUP')
-  await waitUntil(() => /still closing|app has closed/.test(run.outputTail), 'the signal')
-  socket.on('data', () => socket.write('ack')).write('ack')
-  await waitUntil(() => socket.destroyed || socket.bytesRead === 1_500_000, 'the download')
-  t.equal(socket.bytesRead, 1_500_000)
-  socket.destroy()
-  await run.stop(t)
-})
+const cutsOf = (run: CliRun) =>
+  run.lines(/^the shutdown is out of time/).map((line) => line.split('pending: ')[1])
 
-t.test('stop: does not wait for a raw client that never takes its output', async (t) => {
-  const { run, address } = await start(t, 'pushes', ['--stop-timeout', '10m'])
-  const socket = connect(address).on('error', ignore)
-  await once(socket, 'readable')
-  await run.stop(t)
-  t.match(run.outputTail, 'app has closed')
-  socket.destroy()
-})
+t.test('raw clients that stall or have left', { jobs: 8 }, async (t) => {
+  for (const [drain, signal, kind] of [
+    ['reload', 'SIGHUP', 'pushes'],
+    ['stop', 'SIGTERM', 'pushes'],
+    ['stop', 'SIGTERM', 'ends a download'],
+  ] as const) {
+    const title = `${drain}: a raw connection is not quiet while the kernel holds its output, in an app that ${kind}`
+    void t.test(title, { skip: posixSkipReason(title) }, async (t) => {
+      const { run, address } = await start(t, kind, ['--stop-timeout', '2m'])
+      const socket = connect(address).on('error', ignore)
+      await once(socket, 'readable')
+      run.signal(signal)
+      await waitUntil(() => /still closing|app has closed/.test(run.outputTail), 'the signal')
+      t.notMatch(run.outputTail, 'app has closed')
+      socket.on('data', () => socket.write('ack')).write('ack')
+      await waitUntil(() => socket.destroyed || socket.bytesRead === 1_500_000, 'the download')
+      t.equal(socket.bytesRead, 1_500_000)
+      socket.destroy()
+      if (drain === 'reload') await run.stop(t)
+      else t.equal(await run.end(t), 0)
+    })
+  }
 
-for (const kind of ['never reads', 'reads late', 'reads from an interval']) {
-  t.test(`stop: ends in time after a Unix client has left an app that ${kind}`, async (t) => {
-    const SOCKET = join(shortTempDirectory(t), 's')
-    const { run } = await start(t, kind, ['--stop-timeout', '20s'], { SOCKET })
-    const socket = connect(SOCKET)
-    await new Promise((resolve) => socket.write('a job', resolve))
-    if (kind !== 'reads from an interval') await once(socket, 'data')
-    socket.destroy()
+  const title = 'stop: a raw client that never takes its output leaves time for the shutdown code'
+  void t.test(title, { skip: posixSkipReason(title) }, async (t) => {
+    const { run, address } = await start(t, 'pushes', ['--stop-timeout', '14s'])
+    const socket = connect(address).on('error', ignore)
+    await once(socket, 'readable')
     await run.stop(t)
-    t.strictSame(run.lines(/^the shutdown is out of time/), [])
-    t.equal(run.outputTail.includes('got a job'), kind !== 'never reads')
+    t.match(run.outputTail, 'app has closed')
+    t.strictSame(cutsOf(run), ["a stalled client's output"])
+    socket.destroy()
   })
-}
+
+  for (const kind of [
+    'never reads',
+    'reads late',
+    'reads from an interval',
+    'greets and reads from an interval',
+  ]) {
+    void t.test(
+      `stop: ends in time after a Unix client has left an app that ${kind}`,
+      async (t) => {
+        const SOCKET = join(shortTempDirectory(t), 's')
+        const { run } = await start(t, kind, ['--stop-timeout', '22s'], { SOCKET })
+        const socket = connect(SOCKET)
+        await new Promise((resolve) => socket.write('a job', resolve))
+        if (kind !== 'reads from an interval') await once(socket, 'data')
+        socket.destroy()
+        await run.stop(t)
+        t.strictSame(cutsOf(run), kind === 'never reads' ? ["a client's unread input"] : [])
+        t.equal(run.outputTail.includes('got a job'), kind !== 'never reads')
+      },
+    )
+  }
+})
 
 const leftToKernelTitle =
   '--single reload: logs once how many responses are left to the kernel, which delivers them'

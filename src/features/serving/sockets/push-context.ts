@@ -25,6 +25,18 @@ export function bindPush(stream: Readable, context: AsyncResource): void {
     })
 }
 
+/** Like `bindPush`, and also for the other events that Node.js emits from a socket's handle. */
+export function bindSocketEvents(socket: Readable, context: AsyncResource): void {
+  bindPush(socket, context)
+  const emit = socket.emit.bind(socket)
+  socket.emit = (event: string | symbol, ...args: unknown[]) => {
+    // Any other error keeps the context of the write or the `destroy()` that has caused it.
+    const isReadError = event === 'error' && (args[0] as NodeJS.ErrnoException)?.syscall === 'read'
+    if (event !== 'close' && !isReadError) return emit(event, ...args)
+    return context.runInAsyncScope(() => emit(event, ...args))
+  }
+}
+
 /**
  * Node's HTTP parser stops at a listener's exception. Further input would leave a hole in the body,
  * and a request that looks complete would keep its slot after its client has gone.

@@ -21,6 +21,8 @@ const urgentWorkTimeoutMs = 3_000
 export const backgroundGraceMs = 3_000
 /** How long a replaced kid lets the long polls of sessions end by themselves. */
 const longPollGraceMs = 5_000
+/** How long a WebSocket's output may keep new clients waiting. A response lingers as long. */
+const blockingFlushMs = 2_000
 const shortCloseSpreadMs = 1_000
 
 export interface DrainDeadlines {
@@ -77,6 +79,7 @@ export function deadlinesOf({ state, facts }: Pick<Drain, 'state' | 'facts'>): D
   const rawWorkEndsAt = Math.min(signal, state.lastRawActivityAt + workMs)
   const lastWorkEndsAt = isUrgent ? Math.max(responseWorkEndsAt, rawWorkEndsAt) : signal
   const hasAppDrainGrace = facts.runsApp && settings.given.includes('drainGrace')
+  const flush = isBlockingClients(state) ? startedAt + blockingFlushMs : slow
   return {
     work: hasCode ? Math.max(responseWorkEndsAt, Math.min(raw, rawWorkEndsAt)) : lastWorkEndsAt,
     longPolls: Math.min(signal, startedAt + (isUrgent ? 0 : longPollGraceMs)),
@@ -87,7 +90,7 @@ export function deadlinesOf({ state, facts }: Pick<Drain, 'state' | 'facts'>): D
     exit: killDeadline - Math.min(maxTeardownReserveMs, timeoutMs / 10),
     linger: slow,
     grace: hasAppDrainGrace ? halfTimeAt : close,
-    peers: Math.min(slow, halfTimeAt, hasCode ? raw : signal),
+    peers: Math.min(flush, halfTimeAt, hasCode ? raw : signal),
   }
 }
 

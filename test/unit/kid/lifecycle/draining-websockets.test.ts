@@ -69,3 +69,13 @@ test('DrainingWebSockets: reports the output that a close or the exit cuts', asy
   for (const closable of drain.listClosables(0, false).slice(0, 2)) closable.destroy()
   t.match(drain.describeCutOutput(), [{ description: "2 WebSockets' output", count: 2 }])
 })
+
+test("DrainingWebSockets: while new clients wait, the kernel's output counts too", async (t) => {
+  const [reading, stalled] = [createWebSocket(0, false), createWebSocket(5_000, false)]
+  const drain = createDrain([reading, stalled], { isBlockingClients: true })
+  for (const closable of drain.listClosables(never, true)) closable.destroy()
+  t.strictSame([reading.isDestroyed, stalled.isDestroyed], [false, true])
+  reading.outputStallMs = stalled.outputStallMs = undefined
+  t.equal(drain.listClosables(never, true).length, 2)
+  t.match(drain.describeCutOutput(), [{ count: 1 }])
+})

@@ -15,7 +15,7 @@ import { runAtPollEnd } from '../../../../kid/runtime/loop/poll-end.js'
 import { type PeerState, tryDuplicate } from '../../../../system/descriptors.js'
 import { hasUnsentOutput, readTcpIdleTimes } from '../../../../system/tcp-info.js'
 import { closeWithLingering } from '../../sockets/close-descriptor.js'
-import { bindPush } from '../../sockets/push-context.js'
+import { bindSocketEvents } from '../../sockets/push-context.js'
 import { SocketConnection } from '../../sockets/socket-connection.js'
 import {
   hasBufferedOutput,
@@ -67,10 +67,10 @@ export class AppConnection extends SocketConnection {
   get #isForgotten(): boolean {
     const since = this.#unreadSince
     if (since === undefined || this.socket.isRead) return false
-    // A socket that the app has never written to may be a job in a queue. For the others, a drain
-    // still waits for pending work, which may read the input.
+    // A drain gives the app as long to read as it gives a slow client, and then still waits for
+    // pending work. A socket that the app has never written to may be a job in a queue.
     const wasOnlyWritten = this.#isPeerGone && this.socket.bytesWritten > 0
-    if (wasOnlyWritten && slotOf(this.kid)?.parking.isPastStallDeadline) return true
+    if (wasOnlyWritten && slotOf(this.kid)?.parking.isPastLingerDeadline) return true
     return performance.now() - since >= leakTimeoutMs
   }
 
@@ -167,7 +167,7 @@ export class AppConnection extends SocketConnection {
     this.#slot?.acquire(work)
     if (this.#held !== undefined && !this.#isPushBound) {
       this.#isPushBound = true
-      bindPush(this.socket, new AsyncResource('preforkd'))
+      bindSocketEvents(this.socket, new AsyncResource('preforkd'))
     }
     return wantsMore
   }

@@ -109,7 +109,8 @@ const stallRows: [string, unknown, parking: object, expectsNothing: boolean, max
   ['an HTTP/1 app', AppConnection, {}, true, Infinity],
   ['an HTTP/1 app in a reload', AppConnection, reload, true, 5_000],
   ['any other app in a reload', AppConnection, reload, false, Infinity],
-  ['an app in a stop', AppConnection, stop, false, 5_000],
+  ['an HTTP/1 app in a stop', AppConnection, stop, true, 5_000],
+  ['a raw app in a stop', AppConnection, stop, false, Infinity],
   ['a handler in a reload', SocketConnection, reload, true, 30_000],
   ['a handler in a stop', SocketConnection, stop, false, 5_000],
 ]

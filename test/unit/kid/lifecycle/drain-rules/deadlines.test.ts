@@ -52,7 +52,7 @@ const rows: [title: string, changes: Changes, workPollsRawStallSignalCloseExitLi
   ['an app with drainGrace', { settings: { given: ['drainGrace'] } }, [16, 5, 25, 15, 25, 27, 29.5, 15, 15, 15]],
   ['a short timeout', { killDeadline: 4_000, parentTimeoutMs: 4_000 }, [2, 2, 2, 2, 2, 3, 3.6, 2, 3, 2]],
   ['a stop in a container', { ...stop, killDeadline: 9_000, parentTimeoutMs: 9_000 }, [4, 0, 4.5, 0, 4.5, 6.75, 8.5, 4.5, 6.75, 4.5]],
-  ['a reload of one copy', single, [4, 0, 5, 0, 25, 27, 29.5, 0, 27, 0]],
+  ['a reload of one copy', single, [4, 0, 5, 0, 25, 27, 29.5, 0, 27, 2]],
   ['a stop whose backlog took 10 s', { ...stop, killDeadline: 20_000 }, [4, 0, 5, 0, 15, 17, 19.5, 5, 17, 5]],
 ]
 for (const [title, changes, expectedSeconds] of rows) {
