@@ -1,7 +1,8 @@
 /**
  * The channels between the parents of an upgrade, for as long as both run. They carry the kids'
- * broadcasts in both directions, and the old kids' store requests to the new parent. A parent that
- * is upgraded while its predecessor still drains has two links, and relays between them.
+ * broadcasts in both directions, the old kids' store requests to the new parent, and the new kids'
+ * changes back. A parent that is upgraded while its predecessor still drains has two links, and
+ * relays between them.
  */
 
 import pTimeout from 'p-timeout'
@@ -11,11 +12,13 @@ import { Channel } from '../ipc/channel.js'
 import type { ChannelEnds } from '../ipc/channel-ends.js'
 import type { ChannelError } from '../ipc/errors.js'
 import { encodeRelay, type Frame } from '../ipc/frames.js'
-import { appChannelLimits, storeQuestionType } from '../protocol.js'
+import { appChannelLimits, storeChangeType, storeQuestionType } from '../protocol.js'
 import type { Store } from './store.js'
 
 /** How long to wait for the other parent. Kids must keep serving if it hangs. */
 const replyTimeoutMs = 1_000
+/** The same for a request that only the new parent may answer. A kid waits 5 s. */
+const exclusiveTimeoutMs = 4_000
 
 interface LinkEvents {
   /** A kid of another parent has sent a broadcast. */
@@ -30,6 +33,8 @@ export class ParentLinks {
   readonly #store: Store
   readonly #events: LinkEvents
   readonly #links = new Map<'old' | 'new', Channel>()
+  /** Whether the new parent has started a kid. */
+  #hasNewKids = false
 
   constructor(store: Store, events: LinkEvents) {
     this.#store = store
@@ -40,7 +45,11 @@ export class ParentLinks {
   open(parent: 'old' | 'new', ends: ChannelEnds): void {
     const link = new Channel(ends, appChannelLimits).unref()
     this.#links.set(parent, link)
-    this.serveStore(link)
+    if (parent === 'old') this.#answerRequests(link, true)
+    else {
+      this.#hasNewKids = false
+      link.on(storeChangeType, (question) => this.#onStoreChange(question))
+    }
     link.onDropped(this.#events.onDropped)
     link.relay = (frame) => {
       this.#events.onBroadcast(frame)
@@ -56,13 +65,10 @@ export class ParentLinks {
     return this.#links.size > 0
   }
 
-  /** Answers the store requests of a kid or an old parent, from the newest parent's store. */
+  /** Answers the store requests of a kid, from the newest parent's store. */
   serveStore(channel: Channel): void {
-    // A burst of requests must not fail because they are forwarded. The timeout bounds them.
-    channel.answerWithoutLimit(storeQuestionType, (question) => {
-      const link = this.#links.get('new')
-      return link ? this.#askNewParent(link, question) : this.#store.executeRequest(question)
-    })
+    this.#links.get('old')?.send(storeChangeType)
+    this.#answerRequests(channel, false)
   }
 
   /** Delivers the last broadcasts, and closes the links. Never rejects. */
@@ -74,15 +80,58 @@ export class ParentLinks {
     for (const link of links) link.destroy()
   }
 
-  #askNewParent(link: Channel, question: Data): Promise<Data> {
-    // The local store executes each request too, because the upgrade may still fail.
-    const localResult = new Promise((resolve) => resolve(this.#store.executeRequest(question)))
-    localResult.catch(() => {})
-    const timeout = replyTimeoutMs * readTimeScale()
-    return link.ask(storeQuestionType, question, { timeout }).catch((error: ChannelError) => {
-      if (error.code === 'REFUSED') throw error
-      if (error.code !== 'CLOSED') this.#events.onUnanswered()
-      return localResult
+  /** `isFromOldParent`: that parent executes the request itself, once it has the answer. */
+  #answerRequests(channel: Channel, isFromOldParent: boolean): void {
+    const execute = (question: Data) =>
+      isFromOldParent ? this.#store.executeRequest(question) : this.#executeAndCopy(question)
+    // A burst of requests must not fail because they are forwarded. The timeout bounds them.
+    channel.answerWithoutLimit(storeQuestionType, (question) => {
+      const link = this.#links.get('new')
+      return link ? this.#askNewParent(link, question, execute) : execute(question)
     })
+  }
+
+  /** Keeps the old parent's store current, because its kids go on with it if this parent dies. */
+  #executeAndCopy(question: Data): Data {
+    const result = this.#store.executeRequest(question)
+    if (question.do !== 'get') this.#links.get('old')?.send(storeChangeType, question)
+    return result
+  }
+
+  #onStoreChange(question: Data): void {
+    this.#hasNewKids = true
+    if (question === undefined) return
+    // The answers that came before it are executed in microtasks too.
+    queueMicrotask(() => attempt(() => this.#executeAndCopy(question)))
+  }
+
+  /** The local store executes each request too, in the order of the new parent's store. */
+  #askNewParent(link: Channel, question: Data, execute: (question: Data) => Data): Promise<Data> {
+    // A new parent that hangs may resume, and give the same number or lock to one of its kids.
+    const isExclusive = question?.do === 'increment' || question?.do === 'compareAndSet'
+    const mustWait = () => isExclusive && this.#hasNewKids
+    const timeout = (mustWait() ? exclusiveTimeoutMs : replyTimeoutMs) * readTimeScale()
+    const onAnswer = (answer: Data) => {
+      attempt(() => execute(question))
+      return answer
+    }
+    const onError = (error: ChannelError) => {
+      if (error.code === 'CLOSED') return execute(question)
+      if (error.code === 'REFUSED') throw error
+      const localResult = execute(question)
+      if (mustWait()) throw new Error('the new parent of an upgrade does not answer')
+      this.#events.onUnanswered()
+      return localResult
+    }
+    return link.ask(storeQuestionType, question, { timeout }).then(onAnswer, onError)
+  }
+}
+
+/** For a change that the new parent has made. The local store may be full, or have other limits. */
+function attempt(change: () => void): void {
+  try {
+    change()
+  } catch {
+    // Nobody waits for the result.
   }
 }

@@ -185,6 +185,13 @@ async function upgradeToHangingParent(t: Test, old: Parent) {
   return socket
 }
 
+/** Sends a request to the store, and waits until the old parent has forwarded it. */
+async function forward(countLinkBytes: () => number, request: () => unknown): Promise<void> {
+  const before = countLinkBytes()
+  request()
+  await pollUntil(() => countLinkBytes() > before)
+}
+
 test('parent links: a burst of increments during the copy of the store is counted once', async (t) => {
   new FakeClock(t, { timersOnly: true })
   const old = setUp(t)
@@ -242,22 +249,68 @@ test('parent links: the local store answers if the new parent hangs for 1 s, or 
   const { store } = old.spawn(1)
   const socket = await upgradeToHangingParent(t, old)
   const numbers: number[] = []
-  const increment = async (expected: number) => {
-    void store.increment('n').then((n) => numbers.push(n))
-    await pollUntil(() => old.feature.store.get('n') === expected)
-  }
-  await increment(1)
+  const increment = () =>
+    forward(
+      () => socket.bytesRead,
+      () => store.increment('n').then((n) => numbers.push(n)),
+    )
+  await increment()
   clock.advance(999)
   await runTurns()
   t.strictSame(numbers, [])
   clock.advance(1)
   await pollUntil(() => numbers.length === 1)
-  await increment(2)
+  await increment()
   socket.destroy()
   await pollUntil(() => numbers.length === 2)
   t.strictSame(numbers, [1, 2])
   old.feature.onEvent({ type: 'stopped' } as never)
   t.match(old.seen.warnings.join(), /^requests to kid.store that the new parent [^:]*: 1$/)
+})
+
+test('parent links: a counter repeats no number after the newest parent has died', async (t) => {
+  new FakeClock(t, { timersOnly: true })
+  const first = setUp(t)
+  const second = await upgrade(t, first)
+  const third = await upgrade(t, second)
+  const [oldest, middle, newest] = [first, second, third].map(({ spawn }) => spawn(1).store)
+  const numbers: unknown[] = []
+  const count = async (...stores: (typeof oldest)[]) => {
+    for (const store of stores) numbers.push(await store?.increment('n'))
+  }
+  await count(oldest, middle, newest, newest)
+  await third.feature.close()
+  await count(oldest, middle, middle)
+  await second.feature.close()
+  await count(oldest)
+  t.strictSame(numbers, [1, 2, 3, 4, 5, 6, 7, 8])
+})
+
+test('parent links: a counter fails if a new parent that has kids hangs, but a read does not', async (t) => {
+  useRealTimeScale(t)
+  const clock = new FakeClock(t, { timersOnly: true })
+  const old = setUp(t)
+  const { store } = old.spawn(1)
+  await store.set('n', 1)
+  const successor = await upgrade(t, old)
+  await successor.spawn(1).store.increment('n')
+  await pollUntil(() => old.feature.store.get('n') === 2)
+  // The old parent then gets no answer.
+  successor.socket.pause()
+  const outcomes: unknown[] = []
+  const record = (outcome: unknown) => outcomes.push(outcome)
+  await forward(
+    () => successor.socket.bytesWritten,
+    () => {
+      store.get('n').then(record)
+      store.increment('n').then(record, ({ message }) => record(message))
+    },
+  )
+  for (const [index, ms] of [1_000, 3_000].entries()) {
+    clock.advance(ms)
+    await pollUntil(() => outcomes.length > index)
+  }
+  t.strictSame(outcomes, [2, 'the new parent of an upgrade does not answer'])
 })
 
 test('parent links: store requests that wait for the new parent are not refused as too many', async (t) => {
