@@ -65,12 +65,16 @@ test('drain: late work', async (t) => {
     )
 
   void t.test(
-    "drain: another kid's long request does not hold up the primary's shutdown code",
+    "drain: another kid's long request does not hold up the primary's shutdown code, and its lost message is logged",
     async (t) => {
       const { run, client } = await stopBesideRequest(t, { LISTENER: '1' })
       await run.waitForOutput('saved')
+      await waitUntil(() => run.kids.length === 1, "the primary's exit")
       client.send('.')
       t.equal(await run.end(t), 0)
+      t.strictSame(run.lines(/^the primary had already exited/), [
+        'the primary had already exited, and missed 1 message from other kids',
+      ])
     },
   )
 })

@@ -3,12 +3,14 @@
  */
 
 import type { Address } from 'node:cluster'
+import { pluralize } from '../../../../common/format.js'
 import type { ReportedEffect } from '../../../../core/events.js'
 import { findPrimaryKid } from '../../../../core/kids/primary.js'
 import type { SocketAddress } from '../../../../options/listen-address.js'
 import type { KidExit } from '../../../../parent/kids/kid-process.js'
 import type { KidResource } from '../../../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../../../parent/kids/spawn/kid-spec.js'
+import { ThrottledCounter } from '../../../../parent/kids/throttled-counter.js'
 import type { ParentFeature } from '../../../../parent/loop/features.js'
 import type { ServerView } from '../../../../parent/server/server-view.js'
 import type { ServerMessages } from '../../messages/in-parent.js'
@@ -42,9 +44,18 @@ export class ClusterRelay implements ParentFeature {
   readonly #server: ServerView
   readonly #otherParents: ServerMessages['otherParents']
   readonly #channels: ReadonlyMap<number, Channel>
-  /** The kids that have subscribed to broadcasts, and those that have subscribed as the primary. */
+  /** The kids that have subscribed to broadcasts. */
   readonly #subscribedKids = new Set<number>()
-  readonly #primarySubscribers = new Set<number>()
+  /** The kids that have subscribed as the primary, each with its generation. */
+  readonly #primarySubscribers = new Map<number, number>()
+  /** The generation of the last such kid that has exited. */
+  #exitedPrimaryGeneration: number | undefined
+  readonly #lostMessages = new ThrottledCounter((lost) => {
+    this.#server.log.warn(
+      { event: 'messages.unhandled', lost },
+      `the primary had already exited, and missed ${pluralize(lost, 'message')} from other kids`,
+    )
+  })
   readonly #ticketKeys = new TicketKeys()
   readonly #pidByKid = new Map<number, number>()
   #hasWarned = false
@@ -88,8 +99,9 @@ export class ClusterRelay implements ParentFeature {
   /** Registers the handlers for a kid's cluster requests. */
   #registerHandlers(kid: number, channel: Channel): void {
     channel.answer(subscribeMessageType, (asPrimary) => {
+      const record = this.#findKid(kid)
       if (asPrimary !== true) this.#subscribedKids.add(kid)
-      else if (this.#findKid(kid)?.isPrimary) this.#primarySubscribers.add(kid)
+      else if (record?.isPrimary) this.#primarySubscribers.set(kid, record.generation)
     })
     channel.answer(isNeededMessageType, () => this.#isNeededAsPrimary(kid))
     channel.answer(ticketKeysMessageType, (data) => {
@@ -130,8 +142,18 @@ export class ClusterRelay implements ParentFeature {
     for (const target of targets) this.#channels.get(target)?.sendFrame(frame)
     if (isDirect || data === 'ready') return true
     const isForwarded = this.#otherParents.forward(relay, foreignMessageType)
-    if (targets.length === 0 && !isForwarded) this.#warnAboutUndeliveredMessage(kid, data)
+    if (this.#hasLostPrimary(kid)) this.#lostMessages.add(1)
+    else if (targets.length === 0 && !isForwarded) this.#warnAboutUndeliveredMessage(kid, data)
     return true
+  }
+
+  /** Whether the primary that has listened to this kid has exited, and no successor listens. */
+  #hasLostPrimary(kid: number): boolean {
+    if (this.#exitedPrimaryGeneration === undefined) return false
+    if (this.#primarySubscribers.has(this.#primaryFor(kid)?.number ?? 0)) return false
+    // A kid's last messages may be read after its exit.
+    const generation = this.#findKid(kid)?.generation ?? this.#exitedPrimaryGeneration
+    return generation === this.#exitedPrimaryGeneration
   }
 
   /** Like `#relayMessage`, for a frame from the other parent of an upgrade. */
@@ -149,6 +171,8 @@ export class ClusterRelay implements ParentFeature {
   }
 
   onEvent(event: ReportedEffect): void {
+    // The log is about to be closed.
+    if (event.type === 'stopped') this.#lostMessages.flush()
     if (event.type !== 'up') return
     const { kid } = event
     if (this.#findKid(kid)?.isPrimary) {
@@ -173,6 +197,8 @@ export class ClusterRelay implements ParentFeature {
     })
     this.#pidByKid.delete(kid)
     this.#subscribedKids.delete(kid)
+    this.#exitedPrimaryGeneration =
+      this.#primarySubscribers.get(kid) ?? this.#exitedPrimaryGeneration
     this.#primarySubscribers.delete(kid)
   }
 
