@@ -35,8 +35,11 @@ export function onFailure(state: State, kid: Kid): void {
 
 /** Call this when a kid has accepted connections, after they are counted. */
 export function beginUse(state: State, kid: Kid): void {
+  // Clients that are over 1 s apart meet no rotation, and would all return to a broken kid. So if it
+  // fails again after such a pause, it ranks last.
+  const isSecondChance = kid.hasFailedUse && !isInRotation(kid)
+  kid.previouslyUsedAt = isSecondChance ? findOldestUse(state) - 1 : kid.lastUsedAt
   kid.hasFailedUse = false
-  kid.previouslyUsedAt = kid.lastUsedAt
   if (!isInRotation(kid)) return
   // A standing order has several answers.
   if (kid.order === undefined) kid.rotationOrdersLeft--
@@ -70,6 +73,10 @@ export function endRotationIfQuiet({ state, now }: Step): void {
   for (const kid of state.kids.values()) if (countOpenConnections(kid) > 0) return
   for (const kid of state.kids.values()) kid.rotationOrdersLeft = 0
   state.mayHaveRotation = false
+}
+
+function findOldestUse({ kids }: State): number {
+  return Math.min(...Array.from(kids.values(), ({ lastUsedAt }) => lastUsedAt))
 }
 
 function yieldToOtherKids({ counters, numbers }: State, kid: Kid, size: number): void {

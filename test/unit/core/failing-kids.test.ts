@@ -78,6 +78,18 @@ test('failing kid: a lone client returns to its kid after a pause of 1 s', async
   }
 })
 
+test('failing kid: sparse requests leave it after its second failure', async (t) => {
+  for (const brokenKids of [[4], [3, 4], [2, 3, 4]]) {
+    const scenario = startPool(4)
+    const kids = Array.from({ length: 20 }).flatMap(() => {
+      scenario.advance(1_000)
+      return serve(scenario, 1, (kid) => (brokenKids.includes(kid) ? 'fails' : 'succeeds'))
+    })
+    const failures = kids.filter((kid) => brokenKids.includes(kid))
+    t.equal(failures.length, 2 * brokenKids.length, kids.join(''))
+  }
+})
+
 test('failing kid: pick fair does not prefer it for sparse requests', async (t) => {
   const scenario = startPool(4, { pick: 'fair' })
   const kids = Array.from({ length: 8 }).flatMap(() => {
