@@ -16,8 +16,17 @@ function defaultServer(): Server {
   return cachedServer
 }
 
+/** Whether this release of Node.js adds anything to `keepAliveTimeout`: from 20.18 and 22.9 on. */
+export function hasKeepAliveBuffer(version: string): boolean {
+  const [major = 0, minor = 0] = version.split('.').map(Number)
+  return major === 20 ? minor >= 18 : major > 22 || (major === 22 && minor >= 9)
+}
+
+const nodeHasKeepAliveBuffer = hasKeepAliveBuffer(process.versions.node)
+
 /** What Node.js adds to `keepAliveTimeout` for its timer. Before 22.19, it ignores the setting. */
 export function nodeKeepAliveBufferMs(server: object): number {
+  if (!nodeHasKeepAliveBuffer) return 0
   const { keepAliveTimeoutBuffer: bufferMs = -1 } = server as { keepAliveTimeoutBuffer?: number }
   const isUsed =
     Number.isFinite(bufferMs) && bufferMs >= 0 && 'keepAliveTimeoutBuffer' in defaultServer()
