@@ -102,18 +102,23 @@ for (const ending of ['', 'process.stdout.end()'])
     t.equal(run.stdout.length, lineCount * line.length)
   })
 
-test("kidOutput inherit: process.stdout.end() ends only that kid's output", async (t) => {
-  const source = `${app()}
-    process.on('SIGTERM', () => process.stdout.end(() => process.exit()))`
-  const run = await start(t, source)
-  t.match(stdoutOf(run.pid), /^socket:/)
-  const oldPid = await request(run)
-  run.signal('SIGHUP')
-  await waitUntil(() => !isAlive(oldPid), 'the old kid to exit')
-  await request(run)
-  await waitUntil(() => run.stdout === line.repeat(2), "the new kid's line")
-  await run.stop(t)
-})
+for (const [stream, source] of [
+  ['stdout', app()],
+  ['stderr', clusterApp({ stdio: [0, 1, 1, 'ipc'] }, 'stderr')],
+])
+  test(`kidOutput inherit: process.${stream}.end() ends only that kid's output`, async (t) => {
+    const ending = `
+      if (${stream === 'stdout'} || cluster.isWorker)
+        process.on('SIGTERM', () => process.${stream}.end(() => process.exit()))`
+    const run = await start(t, source + ending)
+    t.match(stdoutOf(run.pid), /^socket:/)
+    const oldPid = await request(run)
+    run.signal('SIGHUP')
+    await waitUntil(() => !isAlive(oldPid), 'the old kid to exit')
+    await request(run)
+    await waitUntil(() => run.stdout === line.repeat(2), "the new kid's line")
+    await run.stop(t)
+  })
 
 test('kidOutput inherit: a reader that never returns does not get a draining kid killed', async (t) => {
   const run = await start(t, app(), ['--stop-timeout', '5s', 'app.cjs'])

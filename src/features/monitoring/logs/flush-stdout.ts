@@ -1,5 +1,6 @@
 /** Ends a kid's use of an inherited stdout: flushes it at the exit, and leaves it open for others. */
 
+import { fstatSync } from 'node:fs'
 import type { KidFeature } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 
@@ -8,6 +9,7 @@ const flushTimeoutMs = 5_000
 export function attach({ drain }: KidProcess): KidFeature {
   // On a socket, as under systemd, `end()` calls shutdown(2), which ends every process's output.
   process.stdout._final = (callback) => callback()
+  if (isStderrStdout()) process.stderr._final = process.stdout._final
   const close = () =>
     new Promise<void>((resolve) => {
       if (process.stdout.writableLength === 0) return resolve()
@@ -18,4 +20,11 @@ export function attach({ drain }: KidProcess): KidFeature {
       if (!process.stdout.writableEnded) process.stdout.write('', () => resolve())
     })
   return { close }
+}
+
+/** As in a cluster worker whose `stdio` says so. */
+function isStderrStdout(): boolean {
+  const stdout = fstatSync(1, { bigint: true })
+  const stderr = fstatSync(2, { bigint: true })
+  return stdout.dev === stderr.dev && stdout.ino === stderr.ino
 }
