@@ -158,6 +158,7 @@ export const logEvents = [
   'messages.to_kids_dropped', // warn: They were not read, or were too long for a handler.
   'messages.from_kids_dropped', // warn: Kids send too fast.
   'messages.unhandled', // warn: `process.send` has no listener.
+  'metrics.refused', // warn: `/metrics` lacks values of the app's `metric`.
 
   'store.values_lost', // warn: In an upgrade.
   'store.requests_unanswered', // warn: The new parent hangs, so the old values were used.

@@ -10,8 +10,9 @@ import {
   type Aggregator,
   areValidLabels,
   coversOnlyLiveKids,
-  isMetric,
+  explainInvalidMetric,
   type MetricDefinition,
+  maxTextLength,
   parseSeriesValues,
   type ReportedMetric,
   valuesPerSeries,
@@ -19,6 +20,16 @@ import {
 
 /** The most values that all metrics together may have. Each is one line of /metrics. */
 const maxTotalValues = 20_000
+
+const refusalReasons = {
+  full: `all metrics together may have at most ${maxTotalValues} values`,
+  redefined: 'a newer kid reports it with another type, aggregator or buckets',
+  values: 'a series has a negative count, or a value that is missing or not finite',
+  labels: `a series has an invalid or reserved label, or labels of more than ${maxTextLength} characters`,
+}
+
+/** Called for each metric or series that is rejected. `name` is whatever the kid has sent. */
+export type RefusalListener = (kid: number, name: unknown, reason: string) => void
 
 /** A metric's values by label string. */
 type ValuesByLabels = ReadonlyMap<string, readonly number[]>
@@ -54,6 +65,11 @@ export class AggregatedMetrics {
   /** Whether anything was rejected because of `maxTotalValues`. */
   #isFull = false
   #nextSweepAt = 0
+  readonly #onRefused: RefusalListener | undefined
+
+  constructor(onRefused?: RefusalListener) {
+    this.#onRefused = onRefused
+  }
 
   /** The live kids that have reported metrics. */
   get reportingKids(): number[] {
@@ -69,12 +85,13 @@ export class AggregatedMetrics {
     if (this.#isFull) this.#removeUnreportedMetrics()
     const previousReport = this.#lastReports.get(kid)
     const currentReport = new Map<string, ValuesByLabels>()
-    for (const reportedMetric of reportedMetrics as unknown[]) {
-      const metric = isMetric(reportedMetric) ? this.#resolveMetric(kid, reportedMetric) : undefined
-      if (metric === undefined) this.rejectedCount++
+    for (const reportedMetric of reportedMetrics as ReportedMetric[]) {
+      const metric =
+        explainInvalidMetric(reportedMetric) ?? this.#resolveMetric(kid, reportedMetric)
+      if (typeof metric === 'string') this.#refuse(kid, reportedMetric?.name, metric)
       else {
-        const { name, series } = reportedMetric as ReportedMetric
-        currentReport.set(name, this.#addSeries(metric, series, previousReport?.get(name)))
+        const { name, series } = reportedMetric
+        currentReport.set(name, this.#addSeries(kid, metric, series, previousReport?.get(name)))
       }
     }
     this.#lastReports.set(kid, currentReport)
@@ -97,11 +114,17 @@ export class AggregatedMetrics {
     return text
   }
 
+  #refuse(kid: number, name: unknown, reason: string): void {
+    this.rejectedCount++
+    this.#onRefused?.(kid, name, reason)
+  }
+
   /**
    * Finds or creates a reported metric. A different definition resets the metric, but is rejected
-   * while a newer kid reports the known one. After a failed reload, no such kid is left.
+   * while a newer kid reports the known one. After a failed reload, no such kid is left. Returns
+   * the reason for a rejection.
    */
-  #resolveMetric(kid: number, reportedMetric: ReportedMetric): AggregatedMetric | undefined {
+  #resolveMetric(kid: number, reportedMetric: ReportedMetric): AggregatedMetric | string {
     const { name, help, type, aggregator = 'sum', bounds = [] } = reportedMetric
     const knownMetric = this.#metrics.get(name)
     if (knownMetric !== undefined) {
@@ -109,10 +132,10 @@ export class AggregatedMetrics {
       const isSameKind = type === known.type && aggregator === known.aggregator
       if (isSameKind && isDeepStrictEqual(bounds, known.bounds)) return knownMetric
       for (const [otherKid, report] of this.#lastReports)
-        if (otherKid > kid && report.has(name)) return undefined
+        if (otherKid > kid && report.has(name)) return refusalReasons.redefined
       this.#removeMetric(knownMetric)
     }
-    if (!this.#reserveValues(1 + bounds.length)) return undefined
+    if (!this.#reserveValues(1 + bounds.length)) return refusalReasons.full
     // Copy only the known fields, because a kid may have sent more.
     const definition = { name, help, type, aggregator, bounds }
     const metric: AggregatedMetric = { definition, totalsByLabels: new Map() }
@@ -122,6 +145,7 @@ export class AggregatedMetrics {
 
   /** Adds the increase since `previous`. Returns the series that were accepted. */
   #addSeries(
+    kid: number,
     metric: AggregatedMetric,
     reportedSeries: ReportedMetric['series'],
     previous: ValuesByLabels | undefined,
@@ -130,9 +154,13 @@ export class AggregatedMetrics {
     const acceptedSeries = new Map<string, readonly number[]>()
     for (const [labels, each] of Object.entries(reportedSeries)) {
       const numbers = parseSeriesValues(each, definition)
-      const total = numbers && (totalsByLabels.get(labels) ?? this.#createTotal(metric, labels))
-      if (numbers === undefined || total === undefined) {
-        this.rejectedCount++
+      if (numbers === undefined) {
+        this.#refuse(kid, definition.name, refusalReasons.values)
+        continue
+      }
+      const total = totalsByLabels.get(labels) ?? this.#createTotal(metric, labels)
+      if (typeof total === 'string') {
+        this.#refuse(kid, definition.name, total)
         continue
       }
       acceptedSeries.set(labels, numbers)
@@ -141,16 +169,14 @@ export class AggregatedMetrics {
     return acceptedSeries
   }
 
-  /**
-   * Creates the total for a new label string; undefined if the labels are malformed or there is no
-   * room.
-   */
+  /** Creates the total for a new label string, or returns the reason for a rejection. */
   #createTotal(
     { definition, totalsByLabels }: AggregatedMetric,
     labels: string,
-  ): number[] | undefined {
+  ): number[] | string {
     const size = valuesPerSeries(definition)
-    if (!areValidLabels(labels) || !this.#reserveValues(size)) return undefined
+    if (!areValidLabels(labels, definition.type)) return refusalReasons.labels
+    if (!this.#reserveValues(size)) return refusalReasons.full
     const total = new Array<number>(size).fill(0)
     totalsByLabels.set(labels, total)
     return total
@@ -220,6 +246,7 @@ function addCounterIncrease(
 ): void {
   const baselineValues = (current[0] as number) >= (previous[0] ?? 0) ? previous : []
   current.forEach((number, index) => {
-    total[index] = (total[index] as number) + number - (baselineValues[index] ?? 0)
+    // Subtract first. Otherwise rounding can lower the total, which Prometheus takes for a reset.
+    total[index] = (total[index] as number) + (number - (baselineValues[index] ?? 0))
   })
 }

@@ -6,13 +6,14 @@ import { readTimeScale } from '../../../system/time-scale.js'
 import type { ServerMessages } from '../../serving/messages/in-parent.js'
 import { AggregatedMetrics } from './aggregated-metrics.js'
 import { metricsMessageType } from './protocol.js'
+import { createRefusalLog } from './refusal-log.js'
 
 /** How long to wait for kids to report their metrics. */
 const reportTimeoutMs = 100
 
 export class KidMetrics {
   readonly #messages: ServerMessages
-  readonly #aggregatedMetrics = new AggregatedMetrics()
+  readonly #aggregatedMetrics: AggregatedMetrics
   /** The kids from which a fresh report is pending, each with its resolve function. */
   readonly #pendingReports = new Map<number, () => void>()
   #cachedText: Promise<string> | undefined
@@ -20,6 +21,7 @@ export class KidMetrics {
 
   constructor(messages: ServerMessages) {
     this.#messages = messages
+    this.#aggregatedMetrics = new AggregatedMetrics(createRefusalLog(messages))
     messages.answer(metricsMessageType, ({ kid, data }) => {
       this.#aggregatedMetrics.mergeReport(kid, data)
       this.#resolvePendingReport(kid)
@@ -55,7 +57,7 @@ export class KidMetrics {
     const milliseconds = reportTimeoutMs * readTimeScale()
     await pTimeout(Promise.all(reports), { milliseconds, fallback: () => {} })
     const text = this.#aggregatedMetrics.toPrometheusText()
-    if (text === '') return ''
+    if (text === '' && this.#aggregatedMetrics.rejectedCount === 0) return ''
     const formatInternalMetric = (
       type: 'gauge' | 'counter',
       name: string,

@@ -54,26 +54,36 @@ export function valuesPerSeries({ type, bounds = [] }: MetricDefinition): number
 }
 
 /** The longest help text, and the longest label string of a series. */
-const maxTextLength = 2_000
+export const maxTextLength = 2_000
+export const maxNameLength = 200
+
+/** The label that a type adds to its own samples. Other types may use it freely. */
+export const reservedLabels: Readonly<Record<string, string>> = {
+  histogram: 'le',
+  summary: 'quantile',
+}
 
 /**
- * Validates a reported metric, except for its series. The prefix `preforkd_` is reserved for the
- * parent.
+ * Validates a reported metric, except for its series. Returns why it is invalid, as words that
+ * follow a colon; undefined for a `ReportedMetric`.
  */
-export function isMetric(reported: unknown): reported is ReportedMetric {
+export function explainInvalidMetric(reported: unknown): string | undefined {
   const { name, help, type, aggregator, bounds, series } = (reported ??
     {}) as Partial<ReportedMetric>
-  return (
-    typeof name === 'string' &&
-    /^(?!preforkd_)[a-zA-Z_:][\w:]{0,199}$/.test(name) &&
-    typeof help === 'string' &&
-    help.length <= maxTextLength &&
-    metricTypes.includes(type as MetricDefinition['type']) &&
-    (aggregator === undefined || aggregators.includes(aggregator)) &&
-    (type === 'histogram' ? areValidBounds(bounds) : bounds === undefined) &&
-    typeof series === 'object' &&
-    series !== null
-  )
+  if (typeof name !== 'string' || name.length > maxNameLength || !/^[a-zA-Z_:][\w:]*$/.test(name))
+    return `its name must be a Prometheus name of at most ${maxNameLength} characters`
+  if (name.startsWith('preforkd_')) return 'the prefix preforkd_ is reserved'
+  if (typeof help !== 'string' || help.length > maxTextLength)
+    return `its help must be a text of at most ${maxTextLength} characters`
+  if (!metricTypes.includes(type as MetricDefinition['type']))
+    return `its type must be one of ${metricTypes.join(', ')}`
+  if (aggregator !== undefined && !aggregators.includes(aggregator))
+    return `its aggregator must be one of ${aggregators.join(', ')}`
+  if (type === 'histogram' && !areValidBounds(bounds))
+    return 'its buckets must be numbers in increasing order'
+  if (type !== 'histogram' && bounds !== undefined) return 'only a histogram has buckets'
+  if (typeof series !== 'object' || series === null) return 'its series must be an object'
+  return undefined
 }
 
 function areValidBounds(bounds: unknown): boolean {
@@ -93,7 +103,7 @@ export function parseSeriesValues(
   if (!Array.isArray(reported) || reported.length !== valuesPerSeries(head)) return undefined
   const [first] = reported
   const isCumulative = head.type !== 'gauge'
-  if (!isCumulative && Object.hasOwn(nonFiniteValues, first)) {
+  if (!isCumulative && typeof first === 'string' && Object.hasOwn(nonFiniteValues, first)) {
     return [nonFiniteValues[first as keyof typeof nonFiniteValues]]
   }
   // Apart from gauges, only the sum of a summary or histogram may be negative.
@@ -112,7 +122,7 @@ export function coversOnlyLiveKids({ type, aggregator = 'sum' }: MetricDefinitio
  * Whether `text` could be the output of `formatLabels`. One invalid label would make Prometheus
  * reject the whole page.
  */
-export function areValidLabels(text: string): boolean {
+export function areValidLabels(text: string, type: MetricDefinition['type']): boolean {
   if (text === '') return true
   if (text.length > maxTextLength) return false
   let last = ''
@@ -120,7 +130,7 @@ export function areValidLabels(text: string): boolean {
   const label = /([a-zA-Z_]\w*)="(?:[^"\\\n]|\\[\\"n])*"(,(?=.)|$)/y
   while (label.lastIndex < text.length) {
     const name = label.exec(text)?.[1]
-    if (name === undefined || name <= last || name === 'le' || name === 'quantile') return false
+    if (name === undefined || name <= last || name === reservedLabels[type]) return false
     last = name
   }
   return true

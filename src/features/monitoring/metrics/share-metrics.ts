@@ -16,8 +16,10 @@ import {
   type Aggregator,
   coversOnlyLiveKids,
   encodeNumber,
+  maxTextLength,
   metricsMessageType,
   type ReportedMetric,
+  reservedLabels,
 } from './protocol.js'
 import { type RegistryMetric, snapshotRegistry } from './registry-snapshot.js'
 
@@ -83,9 +85,13 @@ function createReporter(kid: Kid): Reporter {
   const report = () => {
     const reportPromise = lastReport.then(async () => {
       isQueued = false
-      const lists = await Promise.all([...registries].map((each) => each.getMetricsAsJSON()))
+      const lists = await Promise.all(
+        [...registries].map(async (each) =>
+          nameAsInText(each, (await each.getMetricsAsJSON()) as RegistryMetric[]),
+        ),
+      )
       if (hasExited) return
-      const metrics = toReportedMetrics(uniqueByName(lists.flat() as RegistryMetric[]))
+      const metrics = toReportedMetrics(uniqueByName(lists.flat()))
       await kid.ask(metricsMessageType, metrics)
       acceptedMetrics = metrics
     })
@@ -108,7 +114,8 @@ function createReporter(kid: Kid): Reporter {
   process.once('exit', () => {
     hasExited = true
     try {
-      const metrics = toReportedMetrics(uniqueByName([...registries].flatMap(snapshotRegistry)))
+      const lists = [...registries].map((each) => nameAsInText(each, snapshotRegistry(each)))
+      const metrics = toReportedMetrics(uniqueByName(lists.flat()))
       const changed = selectChangedCounts(metrics, acceptedMetrics)
       if (changed.length > 0) kid.ask(metricsMessageType, changed).catch(() => {})
     } catch {
@@ -119,6 +126,22 @@ function createReporter(kid: Kid): Reporter {
     registries.add(registry)
     return report()
   }
+}
+
+/**
+ * Gives metrics the names that their samples have in the registry's own text. In OpenMetrics, those
+ * of a counter end in `_total`, and prom-client strips that from the counter when it writes the text.
+ */
+function nameAsInText(
+  registry: MetricsRegistry & { readonly contentType?: unknown },
+  metrics: readonly RegistryMetric[],
+): readonly RegistryMetric[] {
+  if (!String(registry.contentType).startsWith('application/openmetrics-text')) return metrics
+  return metrics.map((metric) =>
+    metric.type === 'counter' && !metric.name.endsWith('_total')
+      ? { ...metric, name: `${metric.name}_total` }
+      : metric,
+  )
 }
 
 function uniqueByName(metrics: readonly RegistryMetric[]): RegistryMetric[] {
@@ -144,29 +167,32 @@ function selectChangedCounts(
 }
 
 /**
- * Converts a registry's metrics to the report format. Omits those that cannot be aggregated across
- * kids.
+ * Converts a registry's metrics to the report format. Omits only those that are empty or have the
+ * aggregator `omit`. The parent judges the others, and logs what it refuses.
  */
 export function toReportedMetrics(metrics: readonly RegistryMetric[]): ReportedMetric[] {
   const reportedMetrics: ReportedMetric[] = []
   for (const metric of metrics) {
     const { name, help, type, aggregator, values = [] } = metric
-    const head = { name, help, ...(aggregator && { aggregator: aggregator as Aggregator }) }
+    const head = {
+      name,
+      help: String(help ?? '').slice(0, maxTextLength),
+      ...(aggregator && { aggregator: aggregator as Aggregator }),
+    }
     // A histogram without values does not reveal its buckets.
     if (aggregator === 'omit' || values.length === 0) continue
     if (type === 'histogram') {
-      const upperBounds = values.flatMap(({ labels }) =>
-        typeof labels?.le === 'number' ? labels.le : [],
-      )
+      // Buckets are strings if they come from a variable. The parent adds the one for Infinity.
+      const upperBounds = values.map(({ labels }) => Number(labels?.le)).filter(Number.isFinite)
       const bounds = [...new Set(upperBounds)]
       reportedMetrics.push({ ...head, type, bounds, series: groupSeries(metric, bounds) })
     } else if (type === 'summary')
       reportedMetrics.push({ ...head, type, series: groupSeries(metric, []) })
-    else if (type === 'counter' || type === 'gauge') {
+    else {
       const series = Object.fromEntries(
         values.map((each) => [formatLabels(each.labels ?? {}), [encodeNumber(each.value)]]),
       )
-      reportedMetrics.push({ ...head, type, series })
+      reportedMetrics.push({ ...head, type: type as ReportedMetric['type'], series })
     }
   }
   return reportedMetrics
@@ -174,19 +200,19 @@ export function toReportedMetrics(metrics: readonly RegistryMetric[]): ReportedM
 
 /** Groups the values of a histogram or summary, which prom-client lists one by one, into series. */
 function groupSeries(
-  { name, values = [] }: RegistryMetric,
+  { name, type, values = [] }: RegistryMetric,
   bounds: readonly number[],
 ): ReportedMetric['series'] {
   const series: Record<string, number[]> = {}
-  const indexByBound = new Map<unknown, number>(
-    bounds.map((bound, position) => [bound, position + 2]),
-  )
+  const indexByBound = new Map(bounds.map((bound, position) => [bound, position + 2]))
   for (const { metricName, value, labels = {} } of values) {
-    const { le, quantile, ...others } = labels
+    const { [reservedLabels[type] as string]: reserved, ...others } = labels
     // Quantiles cannot be aggregated across kids.
-    if (quantile !== undefined) continue
+    if (type === 'summary' && reserved !== undefined) continue
     const isBucket = metricName === `${name}_bucket`
-    const index = isBucket ? indexByBound.get(le) : Number(metricName === `${name}_sum`)
+    const index = isBucket
+      ? indexByBound.get(Number(reserved))
+      : Number(metricName === `${name}_sum`)
     // Skip the +Inf bucket, which equals the count.
     if (index === undefined) continue
     const text = formatLabels(others)

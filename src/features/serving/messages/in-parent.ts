@@ -75,6 +75,11 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
     this.#answerers.set(lostMessagesType, ({ kid, data }) => this.#recordDroppedMessages(kid, data))
   }
 
+  /** The server's log, for features that answer the kids' questions. */
+  get log(): ServerView['log'] {
+    return this.#server.log
+  }
+
   /**
    * Inherits the old parent's store as late as possible, to miss few writes, but before the first
    * kid starts.

@@ -7,6 +7,7 @@ import { test } from 'tap'
 import { AggregatedMetrics } from '../../../../../src/features/monitoring/metrics/aggregated-metrics.js'
 import { Histogram, percentile } from '../../../../../src/features/monitoring/metrics/histogram.js'
 import { KidMetrics } from '../../../../../src/features/monitoring/metrics/in-parent.js'
+import { createRefusalLog } from '../../../../../src/features/monitoring/metrics/refusal-log.js'
 import {
   type RegistryMetric,
   snapshotRegistry,
@@ -175,7 +176,7 @@ test('snapshotRegistry: reads other registries only as far as it knows them', as
   t.strictSame(readStore({ renamed: 2 }), [])
 })
 
-test('toReportedMetrics: drops quantiles, empty metrics and unknown types', async (t) => {
+test('toReportedMetrics: drops quantiles and empty metrics, and leaves unknown types to the parent', async (t) => {
   const values = [
     { value: 7, metricName: 's_sum' },
     { value: 2, metricName: 's_count' },
@@ -184,9 +185,9 @@ test('toReportedMetrics: drops quantiles, empty metrics and unknown types', asyn
   const reported = toReportedMetrics([
     { name: 's', help: '', type: 'summary', values },
     { name: 'h', help: '', type: 'histogram', values: [] },
-    { name: 'i', help: '', type: 'info', values },
+    { name: 'i', help: '', type: 'info', values: [{ value: 1 }] },
   ])
-  t.strictSame(reported, [metric('s', { '': [2, 7] }, 'summary')])
+  t.strictSame(reported, [metric('s', { '': [2, 7] }, 'summary'), metric('i', { '': [1] }, 'info')])
 })
 
 test('AggregatedMetrics: when full, drops series that no kid reports, at most once per second', async (t) => {
@@ -219,6 +220,51 @@ test('AggregatedMetrics: when full, drops series that no kid reports, at most on
     kept,
     'nothing is dropped while there is room',
   )
+})
+
+test('createRefusalLog: names each refused metric once, with its reason, and is bounded', async (t) => {
+  const lines: string[] = []
+  const metrics = new AggregatedMetrics(createRefusalLog({ log: createRecordingLog(lines) }))
+  const many = Object.fromEntries(Array.from({ length: 20_010 }, (_, i) => [`a="${i}"`, [1]]))
+  const rows = [
+    [null, /^warn: \/metrics lacks values of \(no name\) from kid 1: its name must/],
+    [metric(`a\n${'b'.repeat(9_000)}`, {}), /of a\\\w+b{198} from kid 1: its name must/],
+    [metric('preforkd_up', {}), /of preforkd_up .*: the prefix preforkd_ is reserved$/],
+    [metric('build', {}, 'info'), /of build .*: its type must be one of/],
+    [{ ...metric('time', {}, 'histogram'), bounds: [2, 1] }, /of time .* in increasing order$/],
+    [metric('jobs', { '': ['NaN'], 'a=""': [-1] }), /of jobs .*: a series has a negative count/],
+    [metric('paths', { [`a="${'x'.repeat(2_000)}"`]: [1] }), /of paths .* more than 2000 char/],
+    [metric('users', many), /of users .*: all metrics together may have at most 20000 values$/],
+  ] as const
+  for (const kid of [1, 2, 1])
+    metrics.mergeReport(
+      kid,
+      rows.map(([reported]) => reported),
+    )
+  t.equal(lines.length, rows.length)
+  t.match(
+    lines,
+    rows.map(([, pattern]) => pattern),
+  )
+  metrics.mergeReport(
+    1,
+    Array.from({ length: 500 }, (_, i) => metric(`${i}`, {})),
+  )
+  t.equal(lines.length, 100)
+  t.match(lines[99], /; further refusals are only counted$/)
+})
+
+test('AggregatedMetrics: a fractional total does not change unless a count does', async (t) => {
+  const metrics = new AggregatedMetrics()
+  const totalAfter = (kid: number, value: number) => {
+    metrics.mergeReport(kid, [metric('seconds', { '': [value] })])
+    return samplesOf(metrics.toPrometheusText())[0]
+  }
+  totalAfter(1, 0.1)
+  const changedBy = Array.from({ length: 50 }, (_, i) => (i + 1) / 10).filter(
+    (value) => new Set([value, value].map((same) => totalAfter(2, same))).size > 1,
+  )
+  t.strictSame(changedBy, [])
 })
 
 test('histogram percentile: is the upper bound of the bucket that contains it', async (t) => {

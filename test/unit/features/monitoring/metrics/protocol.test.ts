@@ -3,11 +3,11 @@
 import { test } from 'tap'
 import {
   areValidLabels,
-  isMetric,
+  explainInvalidMetric,
   parseSeriesValues,
 } from '../../../../../src/features/monitoring/metrics/protocol.js'
 
-test('isMetric: checks every field of a definition', async (t) => {
+test('explainInvalidMetric: checks every field of a definition', async (t) => {
   const counter = { name: 'a', help: '', type: 'counter', series: {} }
   const histogram = (bounds: unknown) => ({ type: 'histogram', bounds })
   const valid = [{}, { help: 'x'.repeat(2_000) }, { aggregator: 'max' }, histogram([-1, 2])]
@@ -20,10 +20,11 @@ test('isMetric: checks every field of a definition', async (t) => {
     { aggregator: 'median' },
     { bounds: [1] },
   ]
-  const isAccepted = (changes: object) => isMetric({ ...counter, ...changes })
+  const isAccepted = (changes: object) =>
+    explainInvalidMetric({ ...counter, ...changes }) === undefined
   t.strictSame(valid.filter(isAccepted), valid)
   t.strictSame(invalid.filter(isAccepted), [])
-  t.notOk(isMetric(null))
+  t.match(explainInvalidMetric(null), /^its name must be/)
 })
 
 test('parseSeriesValues: only gauges and sums may be negative, only gauges infinite', async (t) => {
@@ -37,6 +38,7 @@ test('parseSeriesValues: only gauges and sums may be negative, only gauges infin
     ['gauge', [-1], [-1]],
     ['gauge', ['-Inf'], [-Infinity]],
     ['gauge', ['many'], undefined],
+    ['gauge', [['NaN']], undefined],
     ['summary', [1, -1], [1, -1]],
     ['summary', [-1, 1], undefined],
   ] as const) {
@@ -47,14 +49,12 @@ test('parseSeriesValues: only gauges and sums may be negative, only gauges infin
 test('areValidLabels: labels are sorted, unique, quoted, bounded and not reserved', async (t) => {
   const ofLength = (length: number) => `a="${'x'.repeat(length - 4)}"`
   const valid = ['', 'a="",b="\\""', ofLength(2_000)]
-  const invalid = [
-    'a=1',
-    'a="",',
-    'b="",a=""',
-    'a="",a=""',
-    'le=""',
-    'quantile=""',
-    ofLength(2_001),
-  ]
-  t.strictSame([...valid, ...invalid].filter(areValidLabels), valid)
+  const invalid = ['a=1', 'a="",', 'b="",a=""', 'a="",a=""', ofLength(2_001)]
+  t.strictSame(
+    [...valid, ...invalid].filter((text) => areValidLabels(text, 'gauge')),
+    valid,
+  )
+  const types = ['counter', 'gauge', 'histogram', 'summary'] as const
+  const refusing = (text: string) => types.filter((type) => !areValidLabels(text, type))
+  t.strictSame([refusing('le=""'), refusing('quantile=""')], [['histogram'], ['summary']])
 })
