@@ -5,7 +5,7 @@ import {
   type ConnectionOutcome,
   reportConnectionOutcome,
 } from '../../../kid/runtime/connection-outcomes.js'
-import type { ConnectionEvents, Serve } from '../../../kid/runtime/contract.js'
+import type { ConnectionEvents, Serve, ServedConnection } from '../../../kid/runtime/contract.js'
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import { isDrainAbortError, logDrainAbort } from '../../../kid/runtime/handler/drain-abort.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
@@ -37,119 +37,148 @@ export interface SequentialOptions {
   readonly tcpKeepAlive?: number | undefined
 }
 
+/** What all connections of a kid share. */
+interface Sequence extends SequentialOptions {
+  readonly handler: BlockingHandler
+  /** The first one has its turn. Others wait only behind an asynchronous handler. */
+  readonly started: SequentialConnection[]
+}
+
 /** Runs the handler for one connection at a time, even if it is asynchronous. */
 export function serveSequentially(
   handler: BlockingHandler,
-  {
-    resetsOnFailure = false,
-    isLateFinGone = false,
-    onBlocking,
-    tcpKeepAlive,
-  }: SequentialOptions = {},
+  options: SequentialOptions = {},
 ): Serve {
-  const waitingStarts: (() => void)[] = []
-  let isBusy = false
-  const startNext = () => {
-    const beginNext = waitingStarts.shift()
-    if (beginNext === undefined) isBusy = false
-    else beginNext()
-  }
-  return (fd, kid) => {
+  const sequence: Sequence = { ...options, handler, started: [] }
+  return (fd, kid) => new SequentialConnection(fd, kid, sequence)
+}
+
+/**
+ * A class, because V8 allocates the getter of an object literal in its old generation, and also a
+ * function that is assigned directly to a property. Either keeps its connection until a major GC.
+ */
+class SequentialConnection implements ServedConnection {
+  readonly #fd: number
+  readonly #kid: Kid
+  readonly #sequence: Sequence
+  readonly #connection: BlockingConnection
+  #events: ConnectionEvents | undefined
+  #offloadedStallMs: number | undefined
+  #hasEnded = false
+  #hasSeenFin = false
+
+  constructor(fd: number, kid: Kid, sequence: Sequence) {
+    const { tcpKeepAlive, resetsOnFailure, onBlocking } = sequence
     if (tcpKeepAlive !== undefined) enableKeepAlive(fd, tcpKeepAlive)
-    const connection = new BlockingConnection(fd, resetsOnFailure, onBlocking)
-    let offloadedStallMs: number | undefined
-    connection.offloadOutput = () => {
-      const hasGrown = offloadOutput(fd, kid)
-      if (hasGrown) offloadedStallMs = defaultTimeoutMs
-      return hasGrown
-    }
-    let events: ConnectionEvents | undefined
-    let hasEnded = false
-    let hasSeenFin = false
-    const end = (outcome: ConnectionOutcome = connection.outcome) => {
-      if (hasEnded) return
-      hasEnded = true
-      reportConnectionOutcome(outcome)
-      const mustDrain = connection.complete()
-      if (!mustDrain) close(fd)
-      events?.complete()
-      const notifyClosed = () => events?.closed()
-      if (!mustDrain) notifyClosed()
-      else closeWithLingering(fd, kid, notifyClosed, offloadedStallMs)
-      const queueIndex = waitingStarts.indexOf(runHandler)
-      if (queueIndex >= 0) waitingStarts.splice(queueIndex, 1)
-      else if (waitingStarts.length > 0) runAtPollEnd(startNext)
-      else isBusy = false
-    }
-    const handleSuccess = () => {
-      if (resetsOnFailure && !hasEnded) connection.end()
-      end()
-    }
-    const handleError = (error: unknown, origin: ErrorOrigin = 'unhandledRejection') => {
-      const { log } = kid
-      if (hasEnded) return
-      const isAborted = isDrainAbortError(error, kid)
-      if (isAborted) logDrainAbort(kid)
-      else if (error instanceof ConnectionError) {
-        // Any client can cause this, so log it at debug level only.
-        log.debug(
-          { event: 'preforkd.connection.failed' },
-          `the connection has ended: ${firstLineOfError(error)}`,
+    this.#fd = fd
+    this.#kid = kid
+    this.#sequence = sequence
+    this.#connection = new BlockingConnection(fd, resetsOnFailure, onBlocking)
+    this.#connection.offloadOutput = this.#offloadOutput.bind(this)
+  }
+
+  start(events: ConnectionEvents): void {
+    this.#events = events
+    if (this.#sequence.started.push(this) === 1) this.#runHandler()
+  }
+
+  get client(): string {
+    const { remoteAddress, remotePort } = this.#hasEnded ? {} : this.#connection
+    return remoteAddress === undefined ? '' : formatHostPort(remoteAddress, remotePort ?? 0)
+  }
+
+  destroy(): void {
+    if (this.#hasEnded) return
+    this.#connection.reset()
+    this.#end('abandoned')
+  }
+
+  /** Runs only with an asynchronous handler, because a synchronous one blocks the event loop. */
+  onTick(): void {
+    if (this.#hasEnded) return
+    const state = pollPeerState(this.#fd)
+    // A FIN is judged only once, because any later ACK would make it look late.
+    const mayHaveGivenUp =
+      this.#sequence.isLateFinGone && !this.#hasSeenFin && !this.#connection.hasWritten
+    this.#hasSeenFin = state !== 'open'
+    if (state === 'gone' || (this.#hasSeenFin && mayHaveGivenUp && isClientGone(this.#fd, true)))
+      this.#events?.clientGone()
+  }
+
+  #offloadOutput(): boolean {
+    const hasGrown = offloadOutput(this.#fd, this.#kid)
+    if (hasGrown) this.#offloadedStallMs = defaultTimeoutMs
+    return hasGrown
+  }
+
+  #runHandler(): void {
+    const { handler } = this.#sequence
+    try {
+      const returnValue = handler(this.#connection, this.#kid)
+      if (isPromise(returnValue)) {
+        returnValue.then(
+          () => this.#onSuccess(),
+          (error: unknown) => this.#onError(error, 'unhandledRejection'),
         )
-      } else {
-        log.error(
-          { event: 'preforkd.handler.failed', err: error },
-          'the handler failed; its connection is closed',
-        )
-        connection.recordHandlerError()
-        forwardAppError(error, origin, kid)
-      }
-      const wasInterrupted = isAborted || error instanceof ConnectionError
-      end(wasInterrupted && !connection.hasWritten ? 'abandoned' : undefined)
-    }
-    const runHandler = () => {
-      try {
-        const returnValue = handler(connection, kid)
-        if (isPromise(returnValue)) {
-          returnValue.then(handleSuccess, handleError)
-          return
-        }
-      } catch (error) {
-        handleError(error, 'uncaughtException')
         return
       }
-      handleSuccess()
+    } catch (error) {
+      this.#onError(error, 'uncaughtException')
+      return
     }
-    return {
-      start(listeners) {
-        events = listeners
-        if (isBusy) waitingStarts.push(runHandler)
-        else {
-          isBusy = true
-          runHandler()
-        }
-      },
-      get client() {
-        const { remoteAddress, remotePort } = hasEnded ? {} : connection
-        return remoteAddress === undefined ? '' : formatHostPort(remoteAddress, remotePort ?? 0)
-      },
-      destroy() {
-        if (hasEnded) return
-        connection.reset()
-        end('abandoned')
-      },
-      /**
-       * Runs only with an asynchronous handler, because a synchronous one blocks the event loop.
-       */
-      onTick() {
-        if (hasEnded) return
-        const state = pollPeerState(fd)
-        // A FIN is judged only once, because any later ACK would make it look late.
-        const mayHaveGivenUp = isLateFinGone && !hasSeenFin && !connection.hasWritten
-        hasSeenFin = state !== 'open'
-        if (state === 'gone' || (hasSeenFin && mayHaveGivenUp && isClientGone(fd, true)))
-          events?.clientGone()
-      },
+    this.#onSuccess()
+  }
+
+  #onSuccess(): void {
+    if (this.#sequence.resetsOnFailure && !this.#hasEnded) this.#connection.end()
+    this.#end()
+  }
+
+  #onError(error: unknown, origin: ErrorOrigin): void {
+    if (this.#hasEnded) return
+    const kid = this.#kid
+    const isAborted = isDrainAbortError(error, kid)
+    if (isAborted) logDrainAbort(kid)
+    else if (error instanceof ConnectionError) {
+      // Any client can cause this, so log it at debug level only.
+      kid.log.debug(
+        { event: 'preforkd.connection.failed' },
+        `the connection has ended: ${firstLineOfError(error)}`,
+      )
+    } else {
+      kid.log.error(
+        { event: 'preforkd.handler.failed', err: error },
+        'the handler failed; its connection is closed',
+      )
+      this.#connection.recordHandlerError()
+      forwardAppError(error, origin, kid)
     }
+    const wasInterrupted = isAborted || error instanceof ConnectionError
+    this.#end(wasInterrupted && !this.#connection.hasWritten ? 'abandoned' : undefined)
+  }
+
+  #end(outcome: ConnectionOutcome = this.#connection.outcome): void {
+    if (this.#hasEnded) return
+    this.#hasEnded = true
+    reportConnectionOutcome(outcome)
+    const events = this.#events
+    const mustDrain = this.#connection.complete()
+    if (!mustDrain) close(this.#fd)
+    events?.complete()
+    if (!mustDrain) events?.closed()
+    else closeWithLingering(this.#fd, this.#kid, () => events?.closed(), this.#offloadedStallMs)
+    this.#passTurnOn()
+  }
+
+  #passTurnOn(): void {
+    const { started } = this.#sequence
+    const index = started.indexOf(this)
+    if (index === -1) return
+    started.splice(index, 1)
+    const [next] = started
+    if (index === 0 && next !== undefined)
+      runAtPollEnd(() => {
+        if (!next.#hasEnded) next.#runHandler()
+      })
   }
 }

@@ -1,5 +1,6 @@
 /** How connections take turns with a blocking handler, and how each one is closed. */
 
+import { getHeapSpaceStatistics } from 'node:v8'
 import { type Test, test } from 'tap'
 import { ConnectionError } from '../../../../../src/features/serving/blocking/errors.js'
 import {
@@ -7,7 +8,12 @@ import {
   serveSequentially,
 } from '../../../../../src/features/serving/blocking/serve-sequentially.js'
 import type { Serve } from '../../../../../src/kid/runtime/contract.js'
-import { pollPeerState, waitForDescriptor } from '../../../../../src/system/descriptors.js'
+import {
+  close,
+  openSocketPair,
+  pollPeerState,
+  waitForDescriptor,
+} from '../../../../../src/system/descriptors.js'
 import { defaultTimeoutMs, waitUntil } from '../../../../support/harness/processes.js'
 import { acceptConnection } from '../../../system/sockets.js'
 import { createLoggingKid, recordEvents } from '../handlers/fakes.js'
@@ -115,4 +121,22 @@ test("blocking handler: its client's address is reported, and disconnects polled
   connection.destroy()
   connection.onTick?.()
   t.strictSame([events, connection.client], [['clientGone', 'complete', 'closed'], ''])
+})
+
+test("blocking handler: finished connections do not reach V8's old generation", async (t) => {
+  const oldBytes = () =>
+    getHeapSpaceStatistics().find(({ space_name }) => space_name === 'old_space')?.space_used_size
+  // 80 MB in all, which fill the young generation several times.
+  const serve = serveSequentially((each) => Object.assign(each, { state: Array(2_000).fill(0) }))
+  const { kid } = createLoggingKid()
+  let [growthBytes, lastBytes] = [0, Number(oldBytes())]
+  for (let i = 0; i < 5_000; i++) {
+    const [client, fd] = openSocketPair()
+    close(client)
+    serve(fd, kid).start(recordEvents().events)
+    // A major collection in between must not hide the growth.
+    growthBytes += Math.max(0, Number(oldBytes()) - lastBytes)
+    lastBytes = Number(oldBytes())
+  }
+  t.ok(growthBytes < 10e6, `${growthBytes} bytes`)
 })
