@@ -147,6 +147,27 @@ function createBlockingKid(durationMs: number, slots = 1): TestKid {
   return kid
 }
 
+/** Lets the kid handle a command and return to its event loop, as it keeps doing under load. */
+function endTurnNow({ io }: TestKid): void {
+  io.input.push('ping\n')
+  io.onReadable()
+}
+
+test('blocking kid: waits for its next order only if its last turn has just ended', async (t) => {
+  for (const [pauseMs, servedCount] of [
+    [0.5, 2],
+    [1, 1],
+  ] as const) {
+    const kid = createBlockingKid(1)
+    endTurnNow(kid)
+    kid.io.block(pauseMs)
+    kid.io.input.push('accept 1 0 1\n')
+    kid.io.lateInput.push('accept 2 0 1\n')
+    kid.io.onReadable()
+    t.equal(kid.served.length, servedCount, `after a pause of ${pauseMs} ms`)
+  }
+})
+
 test('blocking kid: serves consecutive orders for 50 ms without an event loop turn', async (t) => {
   for (const [durationMs, servedCount] of [
     [1, 3],
@@ -154,6 +175,7 @@ test('blocking kid: serves consecutive orders for 50 ms without an event loop tu
     [50, 2],
   ] as const) {
     const kid = createBlockingKid(durationMs)
+    endTurnNow(kid)
     kid.io.input.push('accept 1 0 1\n', 'next 2 0 1\n')
     kid.io.lateInput.push('accept 3 0 1\n')
     kid.io.onReadable()
