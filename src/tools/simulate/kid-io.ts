@@ -105,6 +105,10 @@ export class SimulatedKidIo implements KidIo {
     this.#immediates.push(callback)
   }
 
+  hasPendingImmediates(): boolean {
+    return this.#immediates.length > 0
+  }
+
   runAtPollEnd(work: () => void): void {
     this.#pollEndWork.push(work)
   }

@@ -53,6 +53,11 @@ const oneSlotRows: Record<string, Row> = {
     input: 'x',
     answer: 'all saved',
   },
+  lastUnref: {
+    title: "the last client's unref'd immediates precede the next handler call",
+    input: 'x',
+    answer: 'all saved',
+  },
   lastClose: {
     title: "the immediates of the last client's close event precede the next handler call",
     input: 'x',

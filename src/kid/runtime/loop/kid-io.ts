@@ -23,6 +23,7 @@ import { isLocalPeer, readTcpIdleTimes } from '../../../system/tcp-info.js'
 import { readTimeScale } from '../../../system/time-scale.js'
 import { FdWatcher, type OnReadable } from '../../../system/watch.js'
 import { runOnEmptyStack } from '../handler/fresh-context.js'
+import { hasPendingImmediates } from './pending-immediates.js'
 import { runAtPollEnd } from './poll-end.js'
 
 /** The methods of `FdWatcher` that the runtime uses. */
@@ -56,6 +57,8 @@ export type KidIo = typeof systemFunctions & {
   clearTimeout(timer: object | undefined): void
   /** Runs the callback in the check phase, after pending I/O, and in the caller's async context. */
   setImmediate(callback: () => void): void
+  /** Whether an immediate waits for the check phase. Not for use in that phase. */
+  hasPendingImmediates(): boolean
   /** For code that may reach another client than the caller's. A simulation runs it at once. */
   runOnEmptyStack(work: () => void): void
   /** For code that accepts, or starts a client's work: see poll-end.ts. */
@@ -109,6 +112,7 @@ export const systemIo: KidIo = {
   setTimeout: setKidTimeout,
   clearTimeout: clearKidTimeout,
   setImmediate,
+  hasPendingImmediates,
   runOnEmptyStack,
   runAtPollEnd,
   watch: (fd, onReadable) => new FdWatcher(fd, onReadable),

@@ -37,7 +37,7 @@ export class StatusWriter {
   readonly #io: KidIo
   readonly #fd: number
   readonly #loop: StatusSource
-  /** Whether `#onTurnEnd` is scheduled. */
+  /** Whether `#onPollEnd` or `#onTurnEnd` is scheduled. */
   #isScheduled = false
   #batchTimer: object | undefined
 
@@ -74,7 +74,19 @@ export class StatusWriter {
       when === 'now' || (when === 'ifAwaited' && this.#loop.isBacklogReadableCached())
     if (this.#isScheduled || (this.#batchTimer !== undefined && !this.isReportUrgent)) return
     this.#isScheduled = true
-    this.#io.setImmediate(this.#onTurnEnd)
+    if (this.isReportUrgent && wouldReportAccept(this.#loop.scheduler))
+      this.#io.runAtPollEnd(this.#onPollEnd)
+    else this.#io.setImmediate(this.#onTurnEnd)
+  }
+
+  /** Saves an iteration of the event loop, unless the last client may have left an immediate. */
+  readonly #onPollEnd = (): void => {
+    if (!this.isReportUrgent || this.#io.hasPendingImmediates()) {
+      this.#io.setImmediate(this.#onTurnEnd)
+      return
+    }
+    this.#isScheduled = false
+    this.#report()
   }
 
   readonly #onTurnEnd = (): void => {

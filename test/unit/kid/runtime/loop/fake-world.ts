@@ -128,6 +128,7 @@ export class FakeWorld implements KidIo {
   cpuWaitMs = () => this.cpuWaitedMs
   descriptorLimit = () => this.maxDescriptors
   setImmediate = (callback: () => void) => void this.#immediates.push(callback)
+  hasPendingImmediates = () => this.#immediates.length > 0
   runAtPollEnd = (work: () => void) => void this.#pollEndWork.push(work)
   /** Runs the work at once. */
   runOnEmptyStack: KidIo['runOnEmptyStack'] = runInFreshContext

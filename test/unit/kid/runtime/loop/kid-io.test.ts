@@ -14,3 +14,21 @@ t.test('hasUnreadBytes: is true for data, which it leaves unread, and false for 
   t.equal(systemIo.read(server, Buffer.alloc(8)), 1)
   t.equal(systemIo.hasUnreadBytes(server), false)
 })
+
+t.test(
+  "hasPendingImmediates: sees ref'd and unref'd immediates, and leaves them to run",
+  async (t) => {
+    const atPollEnd = () => new Promise<void>(systemIo.runAtPollEnd)
+    await atPollEnd()
+    t.equal(systemIo.hasPendingImmediates(), false)
+    for (const method of ['ref', 'unref'] as const) {
+      let hasRun = false
+      setImmediate(() => {
+        hasRun = true
+      })[method]()
+      t.equal(systemIo.hasPendingImmediates(), true, method)
+      await atPollEnd()
+      t.strictSame([hasRun, systemIo.hasPendingImmediates()], [true, false])
+    }
+  },
+)

@@ -125,8 +125,18 @@ function bookKid() {
     holder.destroy()
     kid.io.setImmediate(() => kid.log.push('immediate'))
   }
-  return { kid, parked, finish }
+  return { kid, parked, holder, finish }
 }
+
+test('a standing order accepts at the end of the same poll phase if no immediate is pending', async (t) => {
+  const { kid, holder } = bookKid()
+  kid.io.endTurn()
+  holder.destroy()
+  t.strictSame(kid.log, [])
+  kid.io.endPoll()
+  t.strictSame(kid.log, ['handler'])
+  t.equal(kid.take(), 'done 2 1, accepted 3 1')
+})
 
 test("a standing order accepts at the end of the poll phase after the last client's immediates", async (t) => {
   const { kid, finish } = bookKid()
