@@ -52,11 +52,21 @@ export function buildNodeArguments(
 ): NodeArguments {
   return resolveNodeArguments(
     process.execArgv,
-    nodeArgs,
+    [...nodeArgs, ...flagsForPermissionAudit(nodeArgs)],
     resolveDirectorySymlinks(startupDirectory),
     cwd,
     pin,
   )
+}
+
+/**
+ * `--permission-audit` is meant to deny nothing, even with `--permission`. But before Node.js 26 it
+ * disables addons, and a kid needs one.
+ */
+function flagsForPermissionAudit(nodeArgs: readonly string[]): string[] {
+  const isAudited = parseNodeFlags(nodeArgs).some(({ name }) => name === '--permission-audit')
+  const disablesAddons = isAudited && Number.parseInt(process.versions.node, 10) < 26
+  return disablesAddons ? ['--allow-addons', '--disable-warning=PERM0001'] : []
 }
 
 function mergeFlags(inheritedFlags: readonly string[], explicit: readonly string[]): NodeFlag[] {
