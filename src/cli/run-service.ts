@@ -19,6 +19,7 @@ import { type Configuration, checkEmptyAllowFrom } from './configuration.js'
 import { areVariablesStale } from './configuration-environment.js'
 import { detachWhenStarted, withDaemonLogs } from './daemon/detach.js'
 import { daemonVariable, isLaunchingCommandWaiting, sendReport } from './daemon/reports.js'
+import { hidePreloads } from './parent-preloads.js'
 import { describeRunningInstance } from './repeated-start.js'
 import { rewrittenNames, updateCommandRecord, writeCommandRecord } from './state/command-record.js'
 import { createServerStateName, recordServer, updateServerRecord } from './state/server-record.js'
@@ -93,6 +94,7 @@ export async function runService(
     warnings: listWarnings,
     start: () => lastConfiguration?.start,
     upgradeEnv: command?.callerEnv,
+    rewriteUpgrade: hidePreloads,
     command,
     onEnvironmentUpdated: saveVariables,
     describeLaterStarts,

@@ -15,6 +15,7 @@ import { eofTimeoutMs } from '../../parent/kids/output-pipe.js'
 import { close, openPipe } from '../../system/descriptors.js'
 import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
+import { hidePreloads } from '../parent-preloads.js'
 import type { Invocation } from '../run-server.js'
 import { readCommandRecord, writeCommandRecord } from '../state/command-record.js'
 import { closeUnnamedFdsOnExec } from '../system/inherited-fds.js'
@@ -38,9 +39,10 @@ export async function launchDaemon({ argv, env, cwd }: Invocation): Promise<numb
   const { nodePath, scriptPath } = resolvePreforkdCommand()
   // This user may be unable to enter the directory that it is in, so inherit that if possible.
   const daemonCwd = cwd === workingDirectory() ? symlinkedWorkingDirectory() : cwd
-  const daemon = startProcess(nodePath, [...process.execArgv, scriptPath, ...argv], {
+  const start = hidePreloads({ args: [scriptPath, ...argv], env }, cwd)
+  const daemon = startProcess(nodePath, [...process.execArgv, ...start.args], {
     cwd: daemonCwd,
-    env: { ...env, [daemonVariable]: '1', [logicalCwdVariable]: daemonCwd },
+    env: { ...start.env, [daemonVariable]: '1', [logicalCwdVariable]: daemonCwd },
     detached: true,
     stdio: ['ignore', writeFd, writeFd],
   })

@@ -19,6 +19,7 @@ import {
 import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
 import { originalEnvironment } from '../configuration-environment.js'
+import { hidePreloads } from '../parent-preloads.js'
 
 /** After these exit codes, starting the server again would not help. */
 const finalExitCodes: readonly number[] = [exitCodes.usage, exitCodes.doNotRestart]
@@ -90,16 +91,19 @@ export class ServerProcess {
     this.#isStopping = false
     if (this.#startCount++ === 0) this.hasStartResult = false
     const { nodePath, scriptPath } = resolvePreforkdCommand()
-    const child = startProcess(nodePath, [...process.execArgv, scriptPath, ...this.#args], {
-      cwd: deployedWorkingDirectory(),
-      // Each server loads the configuration file itself.
-      env: {
-        ...originalEnvironment(),
-        ...this.updatedVariables,
-        ...this.trialVariables,
-        [supervisedVariable]: this.name,
-        [logicalCwdVariable]: symlinkedWorkingDirectory(),
-      },
+    const cwd = deployedWorkingDirectory()
+    // Each server loads the configuration file itself.
+    const env = {
+      ...originalEnvironment(),
+      ...this.updatedVariables,
+      ...this.trialVariables,
+      [supervisedVariable]: this.name,
+      [logicalCwdVariable]: symlinkedWorkingDirectory(),
+    }
+    const start = hidePreloads({ args: [scriptPath, ...this.#args], env }, cwd)
+    const child = startProcess(nodePath, [...process.execArgv, ...start.args], {
+      cwd,
+      env: start.env,
       // Over the IPC channel the server reports that it is up, and notices when this process is
       // gone.
       stdio: ['inherit', 'inherit', 'inherit', 'ipc'],

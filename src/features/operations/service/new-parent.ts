@@ -27,6 +27,16 @@ import {
 import { newParentUpLine, stopLines } from './system/handover.js'
 import { encodeHandover, type HandoverState } from './system/handover-format.js'
 
+/** What Node.js is started with, after its own flags. */
+export interface ScriptStart {
+  /** The script and its arguments, perhaps after `--`. */
+  readonly args: readonly string[]
+  readonly env: NodeJS.ProcessEnv
+}
+
+/** Changes the start of a process that will run in `cwd`. */
+export type RewriteStart = (start: ScriptStart, cwd: string | undefined) => ScriptStart
+
 /** Like a kid, a new parent that has to wait for a CPU gets up to this many times its timeout. */
 const maxTimeoutFactor = 10
 /** A shorter wait for a CPU does not extend the timeout. */
@@ -60,6 +70,7 @@ export class NewParent {
     listeners: readonly KeyedListener[],
     env: NodeJS.ProcessEnv,
     state: HandoverState,
+    rewriteStart: RewriteStart = (start) => start,
   ) {
     const { fileTrust, clientLimits } = state
     const [answerFd, theirAnswerFd] = openSocketPair()
@@ -68,10 +79,14 @@ export class NewParent {
       sockets = openSocketPair()
       const { fds, env: variables } = encodeHandover(listeners, theirAnswerFd, state)
       const lockFds = clientLimits?.lockFd === undefined ? [] : [clientLimits.lockFd]
-      const flags = fileTrust?.users.length ? flagsWithoutEnvFiles() : process.execArgv
-      this.#process = startProcess(nodePath, [...flags, scriptPath, ...process.argv.slice(2)], {
-        cwd: deployedWorkingDirectory(),
-        env: { ...env, ...variables, [logicalCwdVariable]: symlinkedWorkingDirectory() },
+      const ignoresEnvFiles = Boolean(fileTrust?.users.length)
+      const flags = ignoresEnvFiles ? flagsWithoutEnvFiles() : process.execArgv
+      const args = [...(ignoresEnvFiles ? ['--'] : []), scriptPath, ...process.argv.slice(2)]
+      const cwd = deployedWorkingDirectory()
+      const start = rewriteStart({ args, env }, cwd)
+      this.#process = startProcess(nodePath, [...flags, ...start.args], {
+        cwd,
+        env: { ...start.env, ...variables, [logicalCwdVariable]: symlinkedWorkingDirectory() },
         stdio: ['inherit', 'inherit', 'inherit', ...fds, sockets[1], ...lockFds],
       })
     } catch (error) {
@@ -182,7 +197,7 @@ function flagsWithoutEnvFiles(): string[] {
   const flags = parseNodeFlags(process.execArgv).filter(
     ({ name }) => name !== '--env-file-if-exists',
   )
-  return [...flags.flatMap(({ originalArgs }) => originalArgs), '--']
+  return flags.flatMap(({ originalArgs }) => originalArgs)
 }
 
 function waitForUpReply(child: ChildProcess, answerSocket: Socket): Promise<void> {

@@ -30,6 +30,7 @@ import {
   updateEnvironment,
   type Variables,
 } from './environment-update.js'
+import type { RewriteStart } from './new-parent.js'
 import { reapOrphans } from './orphans.js'
 import { PidFile } from './pid-file.js'
 import { checkEnvOption, readFileVariables, ShadowedVariables } from './shadowed-variables.js'
@@ -78,6 +79,8 @@ export interface OptionSourceInfo extends Omit<ServiceSource, 'configure' | 'wat
   readonly start?: () => StartIdentity | undefined
   /** Replaces `env` for the new parent of an upgrade. */
   readonly upgradeEnv?: NodeJS.ProcessEnv | undefined
+  /** Changes how the new parent of an upgrade is started. */
+  readonly rewriteUpgrade?: RewriteStart
   readonly command?: CommandVariables | undefined
   /** Called when a reload with a caller's variables has succeeded. */
   readonly onEnvironmentUpdated?: (updates: Variables) => void
@@ -127,11 +130,17 @@ export class Service {
     this.#notifier = ServiceNotifier.fromEnvironment(process.env, process.pid, (text) =>
       server.log.warn({ event: 'systemd.notify_unsupported' }, text),
     )
-    this.#upgrade = new Upgrade(server, parts, this.#notifier, {
-      NOTIFY_SOCKET,
-      WATCHDOG_USEC,
-      ...(source.upgradeEnv ?? env),
-    })
+    this.#upgrade = new Upgrade(
+      server,
+      parts,
+      this.#notifier,
+      {
+        NOTIFY_SOCKET,
+        WATCHDOG_USEC,
+        ...(source.upgradeEnv ?? env),
+      },
+      source.rewriteUpgrade,
+    )
     // Report ready during a long canary, because systemd would time out a reload that takes
     // minutes.
     server.on('canary', ({ durationMs }) => {

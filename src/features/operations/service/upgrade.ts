@@ -22,7 +22,7 @@ import {
 import { readTimeScale } from '../../../system/time-scale.js'
 import { requestedVariables, updatableVariables } from './environment-update.js'
 import { sendLostLineCounts } from './lost-log-lines.js'
-import { NewParent } from './new-parent.js'
+import { NewParent, type RewriteStart } from './new-parent.js'
 import type { PidFile } from './pid-file.js'
 import { describeSupervisorConflict, readProcess } from './supervisor.js'
 import type { ClientLimitsHandover } from './system/handover-format.js'
@@ -69,6 +69,7 @@ export class Upgrade {
   readonly #features: HandoverFeatures
   readonly #notifier: ServiceNotifier | undefined
   readonly #env: NodeJS.ProcessEnv
+  readonly #rewriteStart: RewriteStart | undefined
   /** The pid of the process that started this one; undefined if that was an upgrade. */
   readonly #starterPid = isUpgrade(process.env) ? undefined : process.ppid
   /** A new parent that is not up yet. */
@@ -84,11 +85,13 @@ export class Upgrade {
     features: HandoverFeatures,
     notify: ServiceNotifier | undefined,
     env: NodeJS.ProcessEnv,
+    rewriteStart?: RewriteStart,
   ) {
     this.#server = server
     this.#features = features
     this.#notifier = notify
     this.#env = env
+    this.#rewriteStart = rewriteStart
   }
 
   /** Why this process must not be upgraded; undefined if it may be. */
@@ -198,14 +201,15 @@ export class Upgrade {
     const { admin, messages, schedule, clientLimits, apps } = this.#features
     const ports = apps?.ports.beforeChange(isForced) ?? []
     const listeners = [...server.openListeners, ...(admin?.handoverListeners ?? [])]
-    const newParent = new NewParent(command, listeners, env, {
+    const state = {
       firstKid,
       workers,
       fileTrust: server.fileTrust.trustRecord,
       schedule: schedule.handoverState,
       clientLimits: hasClientLimits(server.options) ? clientLimits : undefined,
       oldKids: { ports, areServing: !isInPlace && isRunning(server.state) },
-    })
+    }
+    const newParent = new NewParent(command, listeners, env, state, this.#rewriteStart)
     this.#newParent = newParent
     const { readyTimeout } = server.parent?.state.settings ?? server.options
     void messages.sendToNewParent(newParent.socket, async () => {
