@@ -90,7 +90,7 @@ function requestSpans({ requests, now }: StatusResponse): TextSpan[] {
 function eventSpans(events: readonly EventReport[], maxCount: number): TextSpan[] {
   return events.slice(Math.max(0, events.length - maxCount)).map((event) => ({
     text: formatEventLine(event),
-    style: problemEventKinds.includes(event.kind) ? 'late' : 'dim',
+    style: problemEventKinds.includes(event.kind) || event.state === 'failed' ? 'late' : 'dim',
   }))
 }
 

@@ -196,6 +196,11 @@ export function createAcceptor(
         if (now - client.lastProgressAt > clientTimeoutMs) dropClient(client)
       }
     },
+    /** Closes the keep-alive connections that wait for their next request. */
+    closeIdleClients() {
+      for (const { socket, hasActiveRequest } of clients)
+        if (!hasActiveRequest && socket.bytesWritten > 0) socket.destroySoon()
+    },
     /** Stops accepting and leaves the address to another process. */
     handOver: createCloser(() => close(listener.fd)),
     /** Stops accepting and removes the address. */

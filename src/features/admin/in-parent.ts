@@ -33,6 +33,8 @@ export interface AdminInterface extends ParentFeature {
   readonly handoverListeners: readonly KeyedListener[]
   /** Stops accepting on them, because the new parent is up. */
   stopAcceptingForHandover(): void
+  onUpgradeStarted(): void
+  onUpgradeFailed(reason: string): void
 }
 
 /** Undefined if all of its addresses are off. */
@@ -50,6 +52,13 @@ export function createAdminInterface(
   let weightTimer: NodeJS.Timeout | undefined
   /** Undefined if neither `control` nor `status` is set. */
   let httpServer: AdminHttpServer | undefined
+  let reports: ReportCache | undefined
+  let isNewParent = false
+
+  const recordUpgrade: StatusCollector['recordUpgrade'] = (state, reason) => {
+    collector.recordUpgrade(state, reason)
+    reports?.invalidate()
+  }
 
   const createAgentReply = withErrorLogging(server.log, 'an agent check', () =>
     agentCheckReply(collector),
@@ -68,10 +77,10 @@ export function createAdminInterface(
       import('./read-routes.js'),
       import('./control-routes.js'),
     ])
-    const reports = new ReportCache(collector)
+    reports = new ReportCache(collector)
     const routes = {
       GET: createReadRoutes(collector, reports),
-      POST: createControlRoutes(server, inputs, collector.drainCuts, () => reports.invalidate()),
+      POST: createControlRoutes(server, inputs, collector.drainCuts, () => reports?.invalidate()),
     }
     return new AdminHttpServer(server, routes)
   }
@@ -101,6 +110,7 @@ export function createAdminInterface(
     collector,
     handoverListeners: leftListeners,
     async open(handover) {
+      isNewParent = handover !== undefined
       /** Opens an address, or claims its listeners from the old parent. */
       const openListener = async (
         option: Parameters<typeof startAccepting>[0],
@@ -114,8 +124,8 @@ export function createAdminInterface(
             : await openListeners([address], adminBacklog)
         for (const listener of listeners) {
           const acceptor = startAccepting(option, address, listener)
-          // Commands are for the old parent until the handover, because it can cancel the upgrade.
-          if (option === 'control' && inheritedListeners.length > 0) acceptor.pause()
+          // The old parent answers until the handover, because it can still cancel the upgrade.
+          if (inheritedListeners.length > 0) acceptor.pause()
           leftListeners.push({
             key,
             acceptor,
@@ -158,10 +168,19 @@ export function createAdminInterface(
       collector.drainCuts.createKidResource(identifiers.number),
     onKidExit: (kid, exit, ending) => collector.recordExit(kid, exit, ending),
     onReady() {
+      if (isNewParent) recordUpgrade('completed')
       for (const { acceptor } of leftListeners) acceptor.resume()
     },
+    onUpgradeStarted: () => recordUpgrade('running'),
+    onUpgradeFailed: (reason) => recordUpgrade('failed', reason),
     stopAcceptingForHandover() {
-      for (const { acceptor } of leftListeners) acceptor.handOver()
+      recordUpgrade('handedOver')
+      // Otherwise a browser or a scraper would stay with this parent for as long as it drains.
+      httpServer?.end()
+      for (const { acceptor } of leftListeners) {
+        acceptor.handOver()
+        acceptor.closeIdleClients()
+      }
     },
     async close() {
       clearInterval(sampleTimer)

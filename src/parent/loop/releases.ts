@@ -98,7 +98,7 @@ export class Releases {
   /** Stores the release for the generation that the next reload will begin. */
   add(state: State, release: Release): void {
     const { generations } = state
-    const { release: serving, previous } = this.#getGeneration(generations.current)
+    const { release: serving, previous, hasFailed } = this.#getGeneration(generations.current)
     const isGood = rolloutChangingPool(state) === undefined && !this.#failedReleases.has(serving)
     const isInPlace = release.directory === serving.directory
     this.#recordDeploy(release, serving)
@@ -106,6 +106,8 @@ export class Releases {
       release,
       previous: isGood && !isInPlace ? serving : (previous ?? serving),
       isInPlace,
+      // A failed upgrade starts the same release again.
+      hasFailed: hasFailed && release === serving,
       symlinkTargetAtRollback: newSymlinkTarget(release),
     })
   }

@@ -103,6 +103,13 @@ export interface KidStats {
   readonly requests?: { readonly total: number; readonly perSecond: number } | undefined
   /** The kid's 5xx responses, or else its failed connections; undefined if it counts neither. */
   readonly failed?: number | undefined
+  /** The same for the last 10 s, with the number of its responses or connections in that time. */
+  readonly recent?: FailureCounts | undefined
+}
+
+export interface FailureCounts {
+  readonly total: number
+  readonly failed: number
 }
 
 export interface KidDetailStats {

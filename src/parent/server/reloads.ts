@@ -166,6 +166,8 @@ export class ReloadController {
       'reload',
       async (signal) => {
         this.#queuedReload = undefined
+        // Invalid options end it before `#beginReload`.
+        this.kind = 'normal'
         await perform(signal, merged)
         return this.lastReport as ReloadReport
       },

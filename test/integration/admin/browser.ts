@@ -30,6 +30,7 @@ export interface BrowserPage {
   setViewportSize(size: { width: number; height: number }): Promise<void>
   goto(url: string): Promise<unknown>
   reload(): Promise<unknown>
+  title(): Promise<string>
   route(pattern: RegExp, handler: (route: Route) => Promise<void>): Promise<void>
   locator(selector: string, options?: { hasText: string | RegExp }): Locator
   evaluate(expression: string): Promise<unknown>

@@ -1,11 +1,14 @@
 /** What an operator reads on the status page during deploys, crashes and restarts. */
 
+import { pathToFileURL } from 'node:url'
 import { type Test, test } from 'tap'
 import { SampleHistory, type StatusSample } from '../../../src/features/admin/report/samples.js'
+import { writeReport } from '../../../src/tools/herd/show/write-report.js'
 import { sendRequest } from '../../support/clients/http.js'
+import { sampleRun } from '../../support/fakes/herd-results.js'
 import { FakeServer } from '../../support/fakes/status-page/reports.js'
 import { servePage } from '../../support/fakes/status-page/server.js'
-import { freePort } from '../../support/harness/addresses.js'
+import { freePort, shortTempDirectory } from '../../support/harness/addresses.js'
 import { letTimePass, signal, waitUntil } from '../../support/harness/processes.js'
 import type { CliRun } from '../../support/harness/run.js'
 import { Site } from '../cli/releases.js'
@@ -18,11 +21,18 @@ import {
   withPage,
 } from './browser.js'
 
-/** An app that answers with `status`, but not under /hold. It listens once `gate` exists. */
+/**
+ * An app that answers with `status`, but not under /hold or /hang. It listens once `gate` exists.
+ * Under /slow, a kid fails if there is a file PID.fails.
+ */
 const app = (status = 200, gate = '.') => ({
   'server.js': `
 const server = require('node:http').createServer(({ url }, response) => {
-  if (!url.startsWith('/hold')) response.writeHead(url.startsWith('/fail') ? 500 : ${status}).end()
+  while (url === '/hang');
+  if (url === '/slow') {
+    const fails = require('node:fs').existsSync(__dirname + '/' + process.pid + '.fails')
+    setTimeout(() => response.writeHead(fails ? 500 : 200).end(), 30)
+  } else if (!url.startsWith('/hold')) response.writeHead(url.startsWith('/fail') ? 500 : ${status}).end()
 })
 const timer = setInterval(() => {
   if (!require('node:fs').existsSync(${JSON.stringify(gate)})) return
@@ -30,6 +40,8 @@ const timer = setInterval(() => {
   server.listen(0)
 }, 20)`,
 })
+
+const brokenApp = { 'server.js': "throw new Error('broken on purpose')" }
 
 interface Scene {
   readonly site: Site
@@ -97,6 +109,10 @@ async function holdRequests({ run, site }: Scene, count: number, heldCount = cou
   await waitUntil(async () => (await site.status()).counters.held >= heldCount, 'held requests')
   return clients
 }
+
+/** Fetches a route of the status address, over a connection of the page. */
+const fetchInPage = (page: BrowserPage, path: string) =>
+  page.evaluate(`fetch('${path}').then((response) => response.text())`)
 
 const scenes: Record<string, (t: Test) => Promise<void>> = {
   'a slow reload shows its step, and explains the extra kid': (t) =>
@@ -228,6 +244,7 @@ const scenes: Record<string, (t: Test) => Promise<void>> = {
       await waitForText('events', 'A reload was canceled: the canary of generation 3')
       await waitForText('facts', 'the last reload was canceled at')
       await assertSameAsStatus(t, scene, 'generation')
+      t.match(await fetchInPage(page, 'metrics'), /result="failed"} 0\n.*result="canceled"} 1\n/)
       await takeScreenshot(page, 'canceled-canary')
       await site.ctl('rollback')
       await waitForText('events', 'Rolled back: generation 4')
@@ -268,6 +285,92 @@ const scenes: Record<string, (t: Test) => Promise<void>> = {
       t.notMatch(await site.ctl('status'), /single|reload-?step/i)
       await run.stop(t)
     }),
+
+  'one copy that keeps the code of a failed reload says so, also without traffic': (t) =>
+    withScene(t, ['--status-full'], async (scene) => {
+      const { site, run, page, waitForText } = scene
+      site.write('one', app(500))
+      await withTraffic(run, waitForText('first', /Requests per second[\d.]+[1-9]\d* in total/))
+      const reloadedAt = Date.now()
+      t.match(await withTraffic(run, site.ctl('reload')), /^1: reload failed/)
+      await waitForText('phase', 'Serving the code of a failed reload')
+      await waitForText('troubles', /2 for \d+s, which has failed and was not rolled back/)
+      t.ok((await site.status()).generationSince > reloadedAt, 'the age is that of generation 2')
+      await assertSameAsStatus(t, scene, 'generation')
+      await takeScreenshot(page, 'failed-code-serves')
+      site.write('one', app())
+      t.match(await site.ctl('reload'), /^reloaded/)
+      await page.locator('#troubles li', { hasText: 'failed' }).waitFor({ state: 'detached' })
+      t.match((await site.status()).release, { failed: false })
+      await run.stop(t)
+    }),
+
+  'a rejection ends when one copy starts from the repaired code': (t) =>
+    withScene(t, [], async ({ site, run, page, waitForText }) => {
+      site.write('one', brokenApp)
+      await site.ctl('reload')
+      await waitForText('troubles', 'the code on disk was rejected')
+      site.write('one', app())
+      await page.locator('#troubles li', { hasText: 'rejected' }).waitFor({ state: 'detached' })
+      t.match(await sendRequest(run.address(), '/'), { status: 200 })
+      t.notMatch(await site.ctl('status'), 'rejected')
+      await takeScreenshot(page, 'repaired')
+
+      site.link('two', brokenApp)
+      t.match(await site.ctl('reload'), /; the old release, .*one, is being started again$/)
+      t.match(await sendRequest(run.address(), '/'), { status: 200 })
+      await waitForText(
+        'troubles',
+        'points to another release, but kids start from the current one',
+      )
+      await waitForText('states', 'idle')
+      await takeScreenshot(page, 'rejected-symlink')
+      await run.stop(t)
+    }),
+
+  'a failing kid is named and marked, and a kill reads as a sentence': (t) =>
+    withScene(t, ['--kids', '3', '--status-full', '--hang-timeout', '1s'], async (scene) => {
+      const { site, run, page, waitForText } = scene
+      const { number, pid } = (await site.status()).kids[1] ?? {}
+      site.write('one', { [`${pid}.fails`]: '' })
+      const isNamed = waitForText('troubles', new RegExp(`Kid ${number} is failing: .* and 0 of`))
+      await Promise.all([1, 2, 3].map(() => withTraffic(run, isNamed, '/slow')))
+      t.strictSame(await readTexts(page, '#kids .failing .number'), [`Kid ${number}`])
+      t.match(await site.ctl('status'), `Kid ${number} is failing`)
+      await takeScreenshot(page, 'failing-kid')
+      const client = run.client({ send: 'GET /hang HTTP/1.0\r\n\r\n', timeout: timeoutMs })
+      await waitForText('troubles', /1 kid for hanging; latest at [\d:]+, kid \d/)
+      await waitForText('events', 'was killed for hanging')
+      await takeScreenshot(page, 'killed-kid')
+      client.socket.destroy()
+      await run.stop(t)
+    }),
+
+  'the title of a background tab follows the server': (t) =>
+    withScene(t, ['--kids', '1'], async ({ site, run, page }) => {
+      // A headless browser has no background tabs.
+      await page.evaluate(`Object.defineProperty(document, 'hidden', { value: true })`)
+      await site.ctl('park')
+      await waitUntil(async () => (await page.title()) === '! preforkd: parked', 'the title')
+      await run.stop(t)
+      await waitUntil(async () => /no response$/.test(await page.title()), 'the last title')
+      await takeScreenshot(page, 'background-tab')
+    }),
+
+  "on a phone, the lab's summary shows every column": async (t) => {
+    const { href } = pathToFileURL(writeReport(shortTempDirectory(t), sampleRun()))
+    await withPage(t, href, async (page) => {
+      await page.setViewportSize({ width: 390, height: 900 })
+      const boxes = `[...document.querySelectorAll('.summary, .summary :is(th, td)')]`
+      const cutTexts = `${boxes}.filter((box) => box.scrollWidth > box.clientWidth).map((box) => box.textContent)`
+      t.strictSame(await page.evaluate(cutTexts), [])
+      t.ok(await page.locator('.summary td').count())
+      await page.evaluate(`document.querySelector('.summary').scrollIntoView()`)
+      await takeScreenshot(page, 'lab-phone', false)
+      await page.evaluate(`document.querySelector('.hollow').closest('figure').scrollIntoView()`)
+      await takeScreenshot(page, 'lab-phone-wakeups', false)
+    })
+  },
 
   "the day's peak is that of the busiest second, not of an average": async (t) => {
     const spec = { scene: 'empty', kids: 1, requests: true } as const

@@ -123,7 +123,7 @@ else {
       await waitForText('states', '21 blocked')
       t.equal(await page.locator('#kids > *').count(), 400)
       // This scene has 120 routine kid events, which must not hide these.
-      await waitForText('events', 'Kid 70 was killed: hangs')
+      await waitForText('events', 'Kid 70 was killed for hanging')
       await waitForText('events', 'The server is ready')
       pageServer.sendEvent({ id: 1_000, kind: 'shed', at: Date.now(), listener: 0, count: 8 })
       await waitForText('events', '20 connections shed since')

@@ -56,6 +56,7 @@ export function serverReport(changes: Partial<ServerReport> = {}): ServerReport 
     reloads: [],
     reloadsDone: 0,
     reloadsFailed: 0,
+    reloadsCanceled: 0,
     overloads: 0,
     overloadedFor: 0,
     overloadedSince: 0,

@@ -33,11 +33,13 @@ async function fetchJson<Body>(path: string): Promise<Body> {
   return response.json()
 }
 
+export const fetchStatus = () => fetchJson<Status>('status')
+
 /** Also brings the samples up to date. */
 export async function fetchReports(
   withMinutes: boolean,
 ): Promise<{ status: Status; connections: Connections }> {
-  const status = await fetchJson<Status>('status')
+  const status = await fetchStatus()
   if (status.startedAt !== startedAt) samples = minuteSamples = []
   startedAt = status.startedAt
   const [newSamples, connections] = await Promise.all([

@@ -4,7 +4,9 @@
 
 import { formatTimestamp, pluralize } from '../../../common/format.js'
 import type { PreforkerEvents } from '../../../parent/reporting/events.js'
+import { describeKillReason } from '../report/kill-text.js'
 import { formatReloadCause } from '../report/status-lines.js'
+import type { UpgradeReport } from '../report/upgrade-report.js'
 import { hourMs } from './data.js'
 import { $, el, isCollapsed, pairChildren, setTexts } from './dom.js'
 
@@ -19,7 +21,10 @@ type EventKind =
   | 'shed'
   | 'reload'
   | 'reloadFailed'
+  | 'upgrade'
   | 'stop'
+
+type EventPayloads = PreforkerEvents & { upgrade: [UpgradeReport] }
 
 /** The fields of an event in the stream that do not depend on its formatter. */
 interface StreamEvent {
@@ -29,6 +34,7 @@ interface StreamEvent {
   readonly kid?: number
   readonly on?: boolean
   readonly isRollback?: boolean
+  readonly isAfterUpgrade?: boolean
 }
 
 interface EventText {
@@ -59,9 +65,16 @@ const killed = new Set<number>()
 /** The total of the latest run of `shed` events. */
 let shedding = { count: 0, since: 0 }
 
+const upgradeEventTexts: Readonly<Record<UpgradeReport['state'], string>> = {
+  running: 'An upgrade began',
+  failed: 'An upgrade failed',
+  handedOver: 'Upgraded: a new parent has taken over',
+  completed: 'Upgraded: this parent has taken over',
+}
+
 /** Describes each kind of event. The text follows the kid's number, if the event has one. */
 const eventFormatters: {
-  [Kind in EventKind]: (event: PreforkerEvents[Kind][number] & StreamEvent) => EventText
+  [Kind in EventKind]: (event: EventPayloads[Kind][number] & StreamEvent) => EventText
 } = {
   ready: () => ({ text: 'The server is ready' }),
   spawn: () => ({ text: 'started', isRoutine: true }),
@@ -69,7 +82,7 @@ const eventFormatters: {
   kill: (e) => {
     killed.add(e.kid)
     return {
-      text: `was killed: ${e.reason}${e.detail ? ` (${e.detail})` : ''}`,
+      text: `was killed ${describeKillReason(e.reason)}${e.detail ? ` (${e.detail})` : ''}`,
       kind: e.reason === 'asked' ? '' : 'bad',
     }
   },
@@ -96,14 +109,22 @@ const eventFormatters: {
     const since = shedding.since === e.at ? '' : ` since ${formatTimestamp(shedding.since)}`
     return { text: `${pluralize(shedding.count, 'connection')} shed${since}`, kind: 'warn' }
   },
-  reload: (e) => ({
-    text: e.isRollback
-      ? `Rolled back: generation ${e.generation} runs the earlier release`
-      : `Reloaded: generation ${e.generation} is serving`,
-  }),
-  reloadFailed: (e) => ({
-    text: `A reload ${e.isCanceled ? 'was canceled' : 'failed'}${formatReloadCause(e.reason)}`,
-    kind: e.isCanceled ? '' : 'bad',
+  reload: ({ generation, isRollback, isAfterUpgrade }) => {
+    if (isAfterUpgrade) return { text: 'The old parent has started its kids again' }
+    if (isRollback)
+      return { text: `Rolled back: generation ${generation} runs the earlier release` }
+    return { text: `Reloaded: generation ${generation} is serving` }
+  },
+  reloadFailed: ({ reason, isCanceled, isAfterUpgrade }) => {
+    const subject = isAfterUpgrade ? "The restart of the old parent's kids" : 'A reload'
+    return {
+      text: `${subject} ${isCanceled ? 'was canceled' : 'failed'}${formatReloadCause(reason)}`,
+      kind: isCanceled ? '' : 'bad',
+    }
+  },
+  upgrade: ({ state, reason }) => ({
+    text: `${upgradeEventTexts[state]}${reason ? `: ${reason}` : ''}`,
+    kind: state === 'failed' ? 'bad' : '',
   }),
   stop: () => ({ text: 'The server has stopped' }),
 }

@@ -1,6 +1,7 @@
 /** The page's section on kids. */
 
 import { formatBytes, formatDuration, formatPercent, pluralize } from '../../../common/format.js'
+import { isKidFailing } from '../report/failing-kids.js'
 import { countServed } from '../report/figures.js'
 import type { ShownKid } from '../report/redact.js'
 import { describePoolSize } from '../report/status-lines.js'
@@ -17,14 +18,17 @@ import {
 } from './dom.js'
 
 /** The state to display. `ordered` and `late` usually last milliseconds, so they count as busy. */
-function displayState({ state, held, blockedSince }: ShownKid): keyof typeof stateLabels {
+function displayState(kid: ShownKid): keyof typeof stateLabels {
+  const { state, held, blockedSince } = kid
   if (state === 'pending' || state === 'leaving' || state === 'killed') return state
   if (blockedSince) return 'blocked'
+  if (isKidFailing(kid)) return 'failing'
   return state !== 'idle' ? 'busy' : held > 0 ? 'part' : 'idle'
 }
 
 const stateLabels = {
   blocked: 'blocked',
+  failing: 'failing',
   killed: 'killed',
   busy: 'busy',
   part: 'serving',

@@ -5,7 +5,7 @@ import { describeStatus } from '../report/status-lines.js'
 import { renderBanner } from './banner.js'
 import { renderCanary } from './canary.js'
 import { isDayView, listenForChartInput, renderCharts } from './charts.js'
-import { fetchReports, type Status } from './data.js'
+import { fetchReports, fetchStatus, type Status } from './data.js'
 import { $, type Column, renderLines, renderTable, setText } from './dom.js'
 import { followEvents, renderEvents } from './events.js'
 import { listenForKidSelection, renderKids } from './kids.js'
@@ -13,7 +13,7 @@ import { renderRequests } from './requests.js'
 import { renderStats } from './stats.js'
 
 /** The lines of `preforkd status` that neither the banner nor a figure shows. */
-const factLabels = ['copies', 'release', 'generation', 'crashes', 'killed', 'messages']
+const factLabels = ['copies', 'upgrade', 'release', 'generation', 'crashes', 'killed', 'messages']
 
 function renderStatus(status: Status): void {
   const lines = describeStatus(status)
@@ -55,7 +55,12 @@ async function poll(): Promise<void> {
   pollTimer = undefined
   isPollUrgent = false
   try {
-    if (!document.hidden) {
+    if (document.hidden) {
+      // A background tab shows only its title.
+      const status = await fetchStatus()
+      followEvents(status.startedAt, pollSoon)
+      renderBanner(status.name, status.health, describeStatus(status))
+    } else {
       const { status, connections } = await fetchReports(isDayView)
       followEvents(status.startedAt, pollSoon)
       renderStatus(status)
@@ -74,14 +79,15 @@ async function poll(): Promise<void> {
       renderCanary(status)
       renderRequests(status)
       renderEvents()
-      lastResponseAt = Date.now()
     }
+    lastResponseAt = Date.now()
   } catch {
-    const text = `The server has not responded since ${formatTimestamp(lastResponseAt)}. The data below is from that time.`
+    const text = `The server has not responded since ${formatTimestamp(lastResponseAt)}. The data below is out of date.`
     renderBanner('', { kind: 'bad', title: 'No response' }, [['trouble', text, 'bad']])
     $('head').classList.add('stale')
   }
-  pollTimer = setTimeout(poll, isPollUrgent ? 100 : 1000)
+  const intervalMs = document.hidden ? 5000 : 1000
+  pollTimer = setTimeout(poll, isPollUrgent ? 100 : intervalMs)
 }
 
 /** Polls early after an event, at most once per 100 ms. */

@@ -22,6 +22,7 @@ import { IdleBackoff } from './idle-backoff.js'
 import { ProcessSampler } from './processes.js'
 import { SampleHistory, takeSample } from './samples.js'
 import { isPoolFailingToStart } from './start-failure.js'
+import type { UpgradeReport } from './upgrade-report.js'
 
 export class StatusCollector {
   readonly server: ServerView
@@ -82,6 +83,12 @@ export class StatusCollector {
     this.drainCuts.onKidExit(kid)
     if (ending === 'finished' && options.autoRestart === 'off') return
     this.crashTracker.recordExit(kid, exit, ending, parent?.processOf(kid)?.output)
+  }
+
+  recordUpgrade(state: UpgradeReport['state'], reason?: string): void {
+    this.history.upgrade = { state, at: Date.now(), reason }
+    this.history.slowStart = undefined
+    this.eventFeed.add('upgrade', this.history.upgrade)
   }
 
   /** Takes one sample of all figures. */
@@ -180,6 +187,9 @@ export class ServerHistory {
   reloads: readonly ReloadRecord[] = []
   reloadsDone = 0
   reloadsFailed = 0
+  reloadsCanceled = 0
+  /** Undefined if this parent has seen none. */
+  upgrade?: UpgradeReport
   /** How many overloads were reported. */
   overloads = 0
   /** The log line on what a slow start is still waiting for. */
@@ -188,16 +198,25 @@ export class ServerHistory {
   lastShedAt?: number
   /** The last kill that nobody has asked for. */
   lastKill?: { readonly at: number; readonly kid: number; readonly reason: string }
+  /** The generation that `generationSince` refers to. */
+  #generation = 1
 
   constructor(server: ServerView) {
     server.on('reload', ({ generation }) => {
+      this.#recordGeneration(generation)
+      // Nobody has asked for a reload if the kids start again after a failed upgrade.
+      if (server.reloadKind === 'restore') return
       this.reloadsDone++
       const kind = server.reloadKind === 'rollback' && { isRollback: true }
-      this.generationSince = this.#recordReload({ ok: true, generation, reason: '', ...kind })
+      this.#recordReload({ ok: true, generation, reason: '', ...kind })
     })
     server.on('reloadFailed', (failure) => {
-      this.reloadsFailed++
       const generation = server.parent?.state.generations.current ?? 1
+      // Without old kids to return to, the generation of a failed reload stays.
+      this.#recordGeneration(generation)
+      if (server.reloadKind === 'restore') return
+      if (failure.isCanceled) this.reloadsCanceled++
+      else this.reloadsFailed++
       this.#recordReload({ ok: false, generation, ...failure })
     })
     server.on('overload', ({ on }) => {
@@ -222,9 +241,12 @@ export class ServerHistory {
     })
   }
 
-  #recordReload(result: Omit<ReloadRecord, 'at'>): number {
-    const at = Date.now()
-    this.reloads = [{ at, ...result }, ...this.reloads].slice(0, maxReloads)
-    return at
+  #recordGeneration(generation: number): void {
+    if (generation !== this.#generation) this.generationSince = Date.now()
+    this.#generation = generation
+  }
+
+  #recordReload(result: Omit<ReloadRecord, 'at'>): void {
+    this.reloads = [{ at: Date.now(), ...result }, ...this.reloads].slice(0, maxReloads)
   }
 }

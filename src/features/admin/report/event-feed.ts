@@ -10,21 +10,19 @@ import type { ClientCounts } from '../acceptor.js'
 import { type AdminRequest, HttpError, type StreamResponse } from '../route.js'
 
 /** Events that are retained. None of them occurs per connection. */
-const lifecycleEventKinds = [
-  'ready',
-  'spawn',
-  'idle',
-  'kill',
-  'gone',
-  'lost',
-  'reloadFailed',
-  'stop',
-] as const
+const lifecycleEventKinds = ['ready', 'spawn', 'idle', 'kill', 'gone', 'lost', 'stop'] as const
 /**
  * All retained kinds. Overloads are merged as in the log, not passed on as the library emits them:
  * see `StatusCollector`.
  */
-const retainedEventKinds: readonly string[] = [...lifecycleEventKinds, 'reload', 'overload', 'shed']
+const retainedEventKinds: readonly string[] = [
+  ...lifecycleEventKinds,
+  'reload',
+  'reloadFailed',
+  'upgrade',
+  'overload',
+  'shed',
+]
 /**
  * These are sent only to subscribers that request them, and are not retained: the per-connection
  * events, and `slowStart`, which is for a command that is waiting.
@@ -77,12 +75,14 @@ export class EventFeed {
     this.#clientCounts = counts
     for (const kind of lifecycleEventKinds)
       server.on(kind, (payload: object = {}) => this.add(kind, payload))
-    server.on('reload', (payload) =>
-      this.add(
-        'reload',
-        server.reloadKind === 'rollback' ? { ...payload, isRollback: true } : payload,
-      ),
-    )
+    for (const kind of ['reload', 'reloadFailed'] as const)
+      server.on(kind, (payload: object) =>
+        this.add(kind, {
+          ...payload,
+          ...(server.reloadKind === 'rollback' && kind === 'reload' && { isRollback: true }),
+          ...(server.reloadKind === 'restore' && { isAfterUpgrade: true }),
+        }),
+      )
     // Shed events may occur in every turn, so they are aggregated.
     server.on('shed', ({ listener, count }) => {
       this.#shedCounters[listener] ??= new ThrottledCounter((sum) =>

@@ -5,6 +5,7 @@
 
 import type { ScheduleReport } from '../../../parent/reporting/feature-stats.js'
 import type { HealthFinding } from './findings.js'
+import type { UpgradeReport } from './upgrade-report.js'
 
 export interface Health {
   /**
@@ -29,6 +30,8 @@ interface HealthInput {
   readonly findings: readonly HealthFinding[]
   readonly schedule?: ScheduleReport | undefined
   readonly overloadToldSince: number
+  readonly upgrade?: UpgradeReport | undefined
+  readonly release?: { readonly failed?: boolean } | undefined
 }
 
 const titlesByPhase = new Map([
@@ -46,7 +49,7 @@ export function isKidUp({ state }: { readonly state: string }): boolean {
 
 export function assessHealth(report: HealthInput): Health {
   const { phase, kids, findings } = report
-  if (phase !== 'running') return { phase, kind: 'warn', title: titlesByPhase.get(phase) ?? phase }
+  if (phase !== 'running') return { phase, kind: 'warn', title: describePhase(report) }
   if (report.schedule !== undefined) return assessScheduledJob(report.schedule)
   const isUp = kids.some(isKidUp)
   if (report.crashing)
@@ -66,7 +69,17 @@ export function assessHealth(report: HealthInput): Health {
   if (worst !== undefined) return { phase, kind: worst.kind, title: worst.title }
   if (!isUp) return { phase, kind: 'good', title: 'Idle: no kid is needed' }
   if (kids.every(({ finished }) => finished)) return { phase, kind: 'good', title: 'Finished' }
-  return { phase, kind: 'good', title: report.listeners.length > 0 ? 'Serving' : 'Running' }
+  const title = report.listeners.length > 0 ? 'Serving' : 'Running'
+  return report.release?.failed
+    ? { phase, kind: 'warn', title: `${title} the code of a failed reload` }
+    : { phase, kind: 'good', title }
+}
+
+/** The old parent of an upgrade parks and stops, but the server does neither. */
+function describePhase({ phase, upgrade }: HealthInput): string {
+  if (upgrade?.state === 'handedOver') return 'Replaced by an upgrade: draining connections'
+  if (upgrade?.state === 'running' && phase === 'parked') return 'Upgrading'
+  return titlesByPhase.get(phase) ?? phase
 }
 
 function assessScheduledJob({ runningSince, lastRun }: ScheduleReport): Health {

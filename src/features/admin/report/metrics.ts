@@ -82,7 +82,7 @@ export function renderMetrics(
     ['counter', 'meddled_total', 'Times a kid was found to have tampered with a listener.', counters.meddled],
     ['counter', 'admin_clients_unanswered_total', 'Clients of the admin interface that were dropped or refused.', seriesByLabel('why', Object.entries(report.clients))],
     ['counter', 'log_lines_dropped_total', 'Log lines that were lost.', counters.logDropped],
-    ['counter', 'reloads_total', 'Reloads by result.', seriesByLabel('result', [['ok', report.reloadsDone], ['failed', report.reloadsFailed]])],
+    ['counter', 'reloads_total', 'Reloads by result.', seriesByLabel('result', [['ok', report.reloadsDone], ['failed', report.reloadsFailed], ['canceled', report.reloadsCanceled]])],
     ['gauge', 'canary', 'Whether a new release is being tried on real traffic.', Number(Boolean(report.canary))],
     ...(report.canary ? canaryMetrics(report.canary) : []),
     ['gauge', 'listen_queue', 'Connections queued at a listener.', byListener(({ waiting }) => waiting)],

@@ -41,6 +41,7 @@ export function redactReport(report: ServerReport): object {
   return {
     ...rest,
     slowStart: undefined,
+    upgrade: report.upgrade && { ...report.upgrade, reason: undefined },
     predrain: report.predrain && { ...report.predrain, awaits: undefined },
     leak,
     requests,

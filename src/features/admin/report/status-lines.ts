@@ -14,15 +14,18 @@ import { describeFreeze } from '../../../parent/loop/freeze-text.js'
 import { describePredrain } from '../../../parent/server/predrain-text.js'
 import type { ChannelTraffic } from '../../../protocol/messaging.js'
 import type { CanaryReport } from './canary.js'
+import { describeFailingKids } from './failing-kids.js'
 import { countKidsByState, countWaitingClients, sumOverProcesses } from './figures.js'
 import { isKidUp } from './health.js'
+import { describeKillReason } from './kill-text.js'
 import type { ShownKid, ShownReport } from './redact.js'
 import { scheduleLines } from './schedule-text.js'
+import { describeUpgrade } from './upgrade-text.js'
 
 /** A line with a `notice` is in the page's banner, and also in a brief status. */
 export type StatusLine = [label: string, text: string, notice?: 'bad' | 'warn' | 'info' | undefined]
 
-/** A crash, a kill or a lost connection is a warning for this long. */
+/** A crash, a kill, a lost connection or the result of an upgrade has a notice for this long. */
 export const recentMs = 600_000
 
 /** A summary, and then the details. With `isBrief`, only those details that report a problem. */
@@ -35,8 +38,10 @@ export function describeStatus(report: ShownReport, isBrief = false): StatusLine
     notice !== undefined || (label === 'crashes' && crashes.last !== undefined)
   return [
     ...findings.map(({ kind, text }): StatusLine => ['trouble', text, kind]),
+    ...failingKidLines(kids),
     ...blockedKidLines(kids, now),
     ...scheduleLines(report.schedule, now).map((line): StatusLine => [...line, 'info']),
+    ...upgradeLines(report),
     ...reloadLines(report),
     ...predrainLines(report),
     ...releaseLines(report),
@@ -59,6 +64,11 @@ function oneCopyLines({ oneCopyHint, overloadToldSince }: ShownReport): StatusLi
   return oneCopyHint ? [['copies', oneCopyHint, overloadToldSince > 0 ? 'info' : undefined]] : []
 }
 
+function failingKidLines(kids: readonly ShownKid[]): StatusLine[] {
+  const text = describeFailingKids(kids)
+  return text === undefined ? [] : [['trouble', text, 'warn']]
+}
+
 function blockedKidLines(kids: readonly ShownKid[], now: number): StatusLine[] {
   const blocked = kids.filter(({ blockedSince }) => blockedSince !== undefined)
   if (blocked.length === 0) return []
@@ -71,9 +81,20 @@ function blockedKidLines(kids: readonly ShownKid[], now: number): StatusLine[] {
   return [['trouble', text, 'warn']]
 }
 
+function upgradeLines(report: ShownReport): StatusLine[] {
+  const { upgrade, slowStart, now } = report
+  if (upgrade === undefined) return []
+  const isRunning = upgrade.state === 'running'
+  const isProblem = isRunning ? slowStart !== undefined : upgrade.state === 'failed'
+  const notice = isProblem ? 'warn' : 'info'
+  const isCurrent = isRunning || now - upgrade.at < recentMs
+  return [['upgrade', describeUpgrade(upgrade, report), isCurrent ? notice : undefined]]
+}
+
 function reloadLines(report: ShownReport): StatusLine[] {
   const { reloading, runningReload, slowStart } = report
-  if (!reloading && !runningReload) return []
+  // The line of the failed upgrade says that its kids are starting again.
+  if ((!reloading && !runningReload) || runningReload === 'restore') return []
   const progress = runningReload === 'rollback' ? 'a rollback is in progress' : 'in progress'
   // Before and after its rollout, a reload reads its options or waits for a port.
   const step = slowStart ?? (reloading ? describeReloadStep(report) : undefined)
@@ -104,9 +125,10 @@ function releaseLines({ release, canary, now }: ShownReport): StatusLine[] {
   if (canary)
     lines.push(['canary', `${formatCanaryHeadline(canary, now)}${next ? `; ${next}` : ''}`])
   else if (rejected) {
-    const consequence = frozen
-      ? describeFreeze(thawsOnStart)
-      : (next ?? 'new kids start from it anyway')
+    const unfrozenText = next
+      ? `the symlink points to ${next}, but kids start from the current one`
+      : 'new kids start from it anyway'
+    const consequence = frozen ? describeFreeze(thawsOnStart) : unfrozenText
     lines.push(['on disk', `the code on disk was rejected: ${consequence}`, 'warn'])
   } else if (next !== undefined)
     lines.push(['on disk', `${next}, which a reload will deploy`, 'info'])
@@ -193,7 +215,8 @@ function detailLines(report: ShownReport): StatusLine[] {
 function generationLine(report: ShownReport): StatusLine {
   const { now, generation } = report
   // A generation has no age until its reload has a result.
-  if (report.runningReload && !report.reloading) return ['generation', `${generation}`]
+  if (report.runningReload === 'restore' || (report.runningReload && !report.reloading))
+    return ['generation', `${generation}`]
   const isBesideCanary = report.canary?.old.generation === generation
   const age =
     report.reloading && !isBesideCanary
@@ -205,13 +228,16 @@ function generationLine(report: ShownReport): StatusLine {
   if (last.ok)
     return ['generation', `${age}; last ${last.isRollback ? 'rollback' : 'reload'} at ${time}`]
   const outcome = `${last.isCanceled ? 'was canceled' : 'failed'} at ${time}`
-  const text = `${age}; the last reload ${outcome}${formatReloadCause(last.reason)}`
-  return ['generation', text, last.isCanceled ? undefined : 'warn']
+  const hasFailed = report.release?.failed === true
+  const subject = hasFailed ? `${age}, which has failed and was not rolled back` : age
+  const text = `${subject}; the last reload ${outcome}${formatReloadCause(last.reason)}`
+  return ['generation', text, last.isCanceled && !hasFailed ? undefined : 'warn']
 }
 
 /** Why a reload has ended, after a colon. Omits who served then, which may no longer be true. */
 export function formatReloadCause(reason: string | undefined): string {
-  const servingPattern = /; (generation \d+ keeps serving|no kid is serving[^;]*)(?=;|$)/
+  const servingPattern =
+    /; (generation \d+ keeps serving|no kid is serving[^;]*|the old release, [^;]* started again)(?=;|$)/
   return reason ? `: ${reason.replace(/^reload failed: /, '').replace(servingPattern, '')}` : ''
 }
 
@@ -282,11 +308,14 @@ function crashLine({ crashes: { count, last }, now }: ShownReport): StatusLine {
 }
 
 function killLine({ counters, lastKill, now }: ShownReport): StatusLine {
-  const kills = Object.entries(counters.kills).map(([reason, count]) => `${count} ${reason}`)
+  const kills = Object.entries(counters.kills).map(
+    ([reason, count]) => `${pluralize(count, 'kid')} ${describeKillReason(reason)}`,
+  )
   const counts = kills.join(', ') || 'no kid'
   if (lastKill === undefined) return ['killed', counts]
   const { at, kid, reason } = lastKill
-  const text = `${counts}; latest at ${formatTimestamp(at, now)}, kid ${kid}: ${reason}`
+  const reasonSuffix = kills.length === 1 ? '' : ` ${describeKillReason(reason)}`
+  const text = `${counts}; latest at ${formatTimestamp(at, now)}, kid ${kid}${reasonSuffix}`
   return ['killed', text, warnIfRecent(at, now)]
 }
 

@@ -48,7 +48,8 @@ function drawWakeups(
   return drawWakeupGrid({
     title: isLoaded ? 'With one connection' : 'Without a connection',
     description: `One row for each ${rowName}, one column for each interval, and a mark if it woke.`,
-    caption: isLoaded ? `${rowName}; filled if it used the most CPU` : rowName,
+    rowName,
+    caption: isLoaded ? 'filled if it used the most CPU' : '',
     axisTitle: `${isLoaded ? 'connections' : 'idle intervals'}, one after another`,
     className: `c${colorIndex}`,
     kids: workers.length,

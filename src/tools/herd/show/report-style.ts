@@ -37,5 +37,12 @@ td.none{color:var(--soft)}
 .summary th small{display:block;min-width:11em;color:var(--soft);font-weight:400;white-space:normal}
 dl.words dt{font-weight:600}dl.words dd{margin:0 0 .35em 1.2em}
 code{font:.92em ui-monospace,monospace;overflow-wrap:anywhere}
+@media (max-width:600px){
+.summary tr{display:flex;flex-wrap:wrap;padding:6px 10px;border-top:1px solid var(--line)}.summary thead tr{border-top:0}
+.summary tr>*{flex:1 1 0;min-width:0;padding:0 0 0 4px;border:0;font-size:.75rem}
+.summary tr>:nth-child(2){flex-grow:.8}.summary tr>:nth-child(3){flex-grow:.7}
+.summary tr>:nth-child(4){flex-grow:1.3}.summary tr>:nth-child(5){flex-grow:1.6}
+.summary tr>th:first-child{flex-basis:100%;padding:0 0 2px;font-size:inherit}
+}
 @media print{body{background:none}figure,.wide{break-inside:avoid}}
 ${plotCss}`

@@ -66,6 +66,21 @@ test('ctl: a command that changes a server names it in its first line', async (t
   }
 })
 
+test('ctl: a change whose old parent exits without an answer is to be repeated', async (t) => {
+  const { run, replies } = await setUp(t)
+  for (const command of ['reload', 'rollback', 'upgrade']) {
+    replies[`/${command}`] = (response: ServerResponse) => void response.destroy()
+    for (const [state, expected] of [
+      ['running', /^exit 1: the old parent of an upgrade has exited .*: repeat the command/],
+      ['handedOver', /^exit 1: the old parent of an upgrade has exited/],
+      ['completed', /^exit 3: /],
+    ] as const) {
+      replies['/status'] = statusResponse({ upgrade: { state, at: now } })
+      t.match(await run(command), expected, `${command}, ${state}`)
+    }
+  }
+})
+
 test('ctl start: fails for a server that is stopping, but not for another unready one', async (t) => {
   const { run, replies } = await setUp(t)
   for (const [reason, expected] of [

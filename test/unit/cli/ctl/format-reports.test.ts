@@ -74,7 +74,7 @@ test('ctl status: prints extra lines for failures, crashes, event loops, machine
     [{ canary: canaryReport() }, ' left\n'],
     [{ release }, '\non disk v2, which a reload will deploy\n'],
     [{ release: { current: 'v1' } }, 'previous: none\ntraffic '],
-    [{ release: { ...release, rejected: true } }, 'was rejected: v2\n'],
+    [{ release: { ...release, rejected: true } }, 'was rejected: the symlink points to v2, '],
     [{ release: { ...release, rejected: true, frozen: true } }, 'was rejected: no kids will be started'],
     [{ kids: [] }, 'kids 0 of at most 16: none\n'],
     [{ kids: [kidReport(1, { blockedSince: now, waiting: 1 })] }, /: 1 blocked\n.*\nwaiting 1 connection\n/s],

@@ -109,6 +109,29 @@ test('status report: has the last 20 reloads, and counts reloads and overloads',
   ])
 })
 
+test('status report: neither a canceled canary nor the restart after an upgrade is a failed reload', async (t) => {
+  const { server, freshReport } = createCollector(t)
+  server.emit('reloadFailed', { reason: 'a rollback', isCanceled: true })
+  Object.assign(server, { reloadKind: 'restore' })
+  server.emit('reloadFailed', { reason: 'bad' })
+  server.emit('reload', { generation: 3 })
+  const report = freshReport()
+  t.has(report, { reloadsDone: 0, reloadsFailed: 0, reloadsCanceled: 1 })
+  t.equal(report.reloads.length, 1)
+})
+
+test('status report: the age of a generation restarts only if a failed reload has kept its own', async (t) => {
+  const { clock, server, state, freshReport } = createCollector(t)
+  const ages = [1, 2, 2].map((current) => {
+    clock.advance(1_000)
+    state.generations.current = current
+    server.emit('reloadFailed', { reason: 'bad' })
+    const { now, generationSince } = freshReport()
+    return now - generationSince
+  })
+  t.strictSame(ages, [1_000, 0, 1_000])
+})
+
 test('status report: a halted reload is not in progress, and times are in epoch milliseconds', async (t) => {
   const { state, inputs, collector, freshReport } = createCollector(t)
   t.has(freshReport(), { reloading: false, overloadedSince: 0, overloadToldSince: 0 })

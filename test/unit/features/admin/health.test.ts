@@ -32,6 +32,11 @@ test('assessHealth: reports the worst problem, and never "Serving" for a server 
     [{ findings: [finding('memory', 'warn')], ...overloaded }, 'running bad Overloaded'],
     [{ findings: [finding('memory', 'warn')] }, 'running warn memory'],
     [{ phase: 'parked', ...kidsIn() }, 'parked warn Parked'],
+    [{ phase: 'parked', upgrade: { state: 'running', at: now } }, 'parked warn Upgrading'],
+    [{ phase: 'parked', upgrade: { state: 'failed', at: now } }, 'parked warn Parked'],
+    [{ phase: 'leaving', upgrade: { state: 'running', at: now } }, 'leaving warn Stopping'],
+    [{ phase: 'leaving', upgrade: { state: 'handedOver', at: now } }, 'leaving warn Replaced by an upgrade'],
+    [{ listeners: [], release: { failed: true } }, 'running warn Running the code of a failed reload'],
     [{ phase: 'constructor' }, 'constructor warn constructor'],
   ] as [object, string][]) {
     const report = statusResponse(changes)

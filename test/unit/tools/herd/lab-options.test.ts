@@ -13,8 +13,8 @@ import { collectWarnings } from '../../../../src/tools/herd/measure.js'
 import { groupMeasurements } from '../../../../src/tools/herd/show/aggregate.js'
 import { strategyNames } from '../../../../src/tools/herd/strategies.js'
 import { formatTables, sparkline } from '../../../../src/tools/herd/text-tables.js'
+import { sampleRun } from '../../../support/fakes/herd-results.js'
 import { usageErrorOf } from '../../options/usage-error.js'
-import { sampleRun } from './show/sample.js'
 
 const parse = (flagValues: LabFlags) => parseLabOptions(flagValues, () => 7)
 

@@ -2,6 +2,7 @@
 
 import type {
   EventLoopReport,
+  FailureCounts,
   KidIdentity,
   KidStats,
   RequestsReport,
@@ -26,6 +27,7 @@ import { entrySizeBytes, subBucketCount } from '../entry.js'
 import type { CanarySampler } from './canary-sampler.js'
 import { addEventLoopSample, type EventLoopHistory } from './event-loops.js'
 import { FailedConnections } from './failed-connections.js'
+import { RecentFailures } from './recent-failures.js'
 import { RequestSampler } from './request-sampler.js'
 import { percentile, type RequestTotals } from './request-totals.js'
 import type { Scoreboard } from './scoreboard.js'
@@ -36,6 +38,7 @@ export class ScoreboardStats implements StatusSource {
   readonly #canarySampler: CanarySampler
   readonly #requestSampler = new RequestSampler()
   readonly #failedConnections = new FailedConnections()
+  readonly #recentFailures = new RecentFailures()
   /** Event loop history by kid number. */
   #eventLoops = new Map<number, EventLoopHistory>()
 
@@ -49,12 +52,14 @@ export class ScoreboardStats implements StatusSource {
   repeatLastSample(): void {
     this.#requestSampler.repeatLastSample()
     this.#failedConnections.repeatLastSample()
+    this.#recentFailures.repeatLastSample()
   }
 
   /** Call this once per second. `cpuTimeOf` is undefined for a kid whose time was not just read. */
   takeSample(cpuTimeOf: (kid: number) => number | undefined): void {
     this.#requestSampler.takeSample(this.#scoreboard)
     this.#failedConnections.addSample(this.#scoreboard.readConnectionTotals())
+    this.#recentFailures.addSample(this.#readFailuresByKid())
     const previousLoops = this.#eventLoops
     this.#eventLoops = new Map()
     for (const { number, ping } of this.#server.parent?.state.kids.values() ?? []) {
@@ -70,6 +75,21 @@ export class ScoreboardStats implements StatusSource {
       })
       this.#eventLoops.set(number, history)
     }
+  }
+
+  #readFailuresByKid(): Map<number, FailureCounts> {
+    const counts = new Map<number, FailureCounts>()
+    for (const kid of this.#server.parent?.state.kids.keys() ?? []) {
+      const { requests, failed = 0 } = this.#requestSampler.statsOfKid(kid) ?? {}
+      const record = requests ? undefined : this.#scoreboard.readConnections(kid)
+      if (requests) counts.set(kid, { total: requests.total, failed })
+      else if (record)
+        counts.set(kid, {
+          total: record.good + record.failed + record.neutral,
+          failed: record.failed,
+        })
+    }
+    return counts
   }
 
   /** Undefined for a kid that does not record its event loop. */
@@ -105,6 +125,7 @@ export class ScoreboardStats implements StatusSource {
       eventLoop: this.#eventLoops.get(number)?.report,
       requests,
       failed: failed ?? this.#scoreboard.readConnections(number)?.failed,
+      recent: this.#recentFailures.countsOf(number),
     }
   }
 

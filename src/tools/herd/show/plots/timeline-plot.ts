@@ -42,7 +42,8 @@ export function drawTimelinePlot(line: TimelineLine, title: string): Plot {
   return drawWakeupGrid({
     title,
     description,
-    caption: `kid; ${marks.length} wakeups for ${connections.length} connections, ${needless} for nothing`,
+    rowName: 'kid',
+    caption: `${marks.length} wakeups for ${connections.length} connections, ${needless} for nothing`,
     axisTitle: 'connections, one after another',
     className: colorClass(line.strategy),
     kids: line.kids,
@@ -54,6 +55,8 @@ export function drawTimelinePlot(line: TimelineLine, title: string): Plot {
 interface WakeupGrid {
   readonly title: string
   readonly description: string
+  /** Stands above the numbers of the rows. */
+  readonly rowName: string
   readonly caption: string
   readonly axisTitle: string
   /** The CSS class for the color of the marks. */
@@ -64,7 +67,7 @@ interface WakeupGrid {
 
 /** Draws a mark for each process that woke. */
 export function drawWakeupGrid(grid: WakeupGrid): Plot {
-  const { title, description, caption, axisTitle, className, kids } = grid
+  const { title, description, rowName, caption, axisTitle, className, kids } = grid
   const connections = grid.connections.slice(0, maxConnectionsShown)
   if (connections.length === 0) return emptyPlot(title, description)
   const rowHeight = kids <= 16 ? 13 : kids <= 32 ? 9 : 6
@@ -97,7 +100,8 @@ export function drawWakeupGrid(grid: WakeupGrid): Plot {
     width: plotWidth,
     height: bottom + 26,
     body: [
-      renderLabel(10, plotTop - 10, caption, { class: 'soft small' }),
+      renderLabel(plotRight, plotTop - 10, caption, { class: 'soft end small' }),
+      renderLabel(10, plotTop - 10, rowName, { class: 'soft small' }),
       ...rows,
       renderLabel((plotLeft + plotRight) / 2, bottom + 16, axisTitle, {
         class: 'soft middle small',

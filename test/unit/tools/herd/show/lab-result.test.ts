@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { buildLabResult } from '../../../../../src/tools/herd/show/lab-result.js'
-import { sampleMeasurement, sampleRunLine } from './sample.js'
+import { sampleMeasurement, sampleRunLine } from '../../../../support/fakes/herd-results.js'
 
 t.test('herd --json: has the verdict, a finding per strategy, and the records', async (t) => {
   const options = {

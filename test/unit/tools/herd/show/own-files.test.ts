@@ -6,8 +6,8 @@ import t, { type Test } from 'tap'
 import { runHerd } from '../../../../../src/tools/herd/command.js'
 import { runHerdTest } from '../../../../../src/tools/herd/probe/command.js'
 import { writeReport } from '../../../../../src/tools/herd/show/write-report.js'
+import { sampleRun, sampleRunLine } from '../../../../support/fakes/herd-results.js'
 import { shortTempDirectory } from '../../../../support/harness/addresses.js'
-import { sampleRun, sampleRunLine } from './sample.js'
 
 /** How the files of 0.1.0 to 0.6.0 begin. */
 const releasedPlot =

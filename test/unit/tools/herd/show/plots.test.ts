@@ -43,9 +43,13 @@ import {
   drawTimelinePlot,
   timelineText,
 } from '../../../../../src/tools/herd/show/plots/timeline-plot.js'
+import {
+  sampleMeasurement,
+  sampleRun,
+  sampleTimeline,
+} from '../../../../support/fakes/herd-results.js'
 import fc from '../../../../support/harness/fast-check.js'
 import { findElements, parseXml, type XmlNode } from '../../../../support/harness/xml.js'
-import { sampleMeasurement, sampleRun, sampleTimeline } from './sample.js'
 
 function draw(plot: Plot): XmlNode {
   const svg = parseXml(renderSvg(plot, true))

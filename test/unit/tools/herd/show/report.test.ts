@@ -23,9 +23,14 @@ import { writeReport } from '../../../../../src/tools/herd/show/write-report.js'
 import { strategyByName, strategyNames } from '../../../../../src/tools/herd/strategies.js'
 import { formatTables } from '../../../../../src/tools/herd/text-tables.js'
 import { runViewCommand } from '../../../../../src/tools/herd/view-commands.js'
+import {
+  sampleMeasurement,
+  sampleRun,
+  sampleRunLine,
+  sampleTimeline,
+} from '../../../../support/fakes/herd-results.js'
 import { shortTempDirectory } from '../../../../support/harness/addresses.js'
 import { findElements, parseXml, type XmlNode } from '../../../../support/harness/xml.js'
-import { sampleMeasurement, sampleRun, sampleRunLine, sampleTimeline } from './sample.js'
 
 function parseReport(lines: readonly [RunLine, ...ResultLine[]]): XmlNode {
   return parseXml(renderReport(lines))

@@ -1,21 +1,17 @@
 /** Synthetic but realistic results.jsonl records, for testing the plots and the report. */
 
-import {
-  type ShapeName,
-  shapeNames,
-  sweepKidCounts,
-} from '../../../../../src/tools/herd/load-shapes.js'
+import { type ShapeName, shapeNames, sweepKidCounts } from '../../../src/tools/herd/load-shapes.js'
 import type {
   MeasurementLine,
   ResultLine,
   RunLine,
   TimelineLine,
-} from '../../../../../src/tools/herd/results.js'
+} from '../../../src/tools/herd/results.js'
 import {
   type StrategyName,
   strategyByName,
   strategyNames,
-} from '../../../../../src/tools/herd/strategies.js'
+} from '../../../src/tools/herd/strategies.js'
 
 /** A seeded generator, so that the samples are reproducible. */
 function seededRandom(seed: number): () => number {
