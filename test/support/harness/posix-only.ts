@@ -40,7 +40,9 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
     /^proxy keep-alive: (a refused upload is closed|idle connections give way)/,
   ],
   'the length of a send queue': [
-    /^reload: a raw connection is not quiet while the kernel holds its output/,
+    /^(reload|stop): a raw connection is not quiet while the kernel holds its output/,
+    /^stop: a raw client that never takes its output/,
+    /^drain: a reload of one copy logs what the kernel has yet to send/,
     /^--single reload: logs once how many responses are left to the kernel/,
   ],
   'memory files (memfd_create)': [/^library: a preload can read the files of a stack trace/],
