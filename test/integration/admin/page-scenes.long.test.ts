@@ -9,7 +9,7 @@ import { sampleRun } from '../../support/fakes/herd-results.js'
 import { FakeServer } from '../../support/fakes/status-page/reports.js'
 import { servePage } from '../../support/fakes/status-page/server.js'
 import { freePort, shortTempDirectory } from '../../support/harness/addresses.js'
-import { letTimePass, signal, waitUntil } from '../../support/harness/processes.js'
+import { isAlive, letTimePass, signal, waitUntil } from '../../support/harness/processes.js'
 import type { CliRun } from '../../support/harness/run.js'
 import { Site } from '../cli/releases.js'
 import {
@@ -113,6 +113,15 @@ async function holdRequests({ run, site }: Scene, count: number, heldCount = cou
 /** Fetches a route of the status address, over a connection of the page. */
 const fetchInPage = (page: BrowserPage, path: string) =>
   page.evaluate(`fetch('${path}').then((response) => response.text())`)
+
+/** The banner and the events, without what a busy machine may add. */
+const readStory = async (page: BrowserPage) =>
+  (await readTexts(page, '#troubles li, #events li')).filter((text) => !/CPU/.test(text)).join('\n')
+
+async function stopNewParent(t: Test, { site, run }: Scene): Promise<void> {
+  t.match(await site.ctl('stop'), /^stopped/)
+  t.equal(await run.end(t), 0)
+}
 
 const scenes: Record<string, (t: Test) => Promise<void>> = {
   'a slow reload shows its step, and explains the extra kid': (t) =>
@@ -302,6 +311,92 @@ const scenes: Record<string, (t: Test) => Promise<void>> = {
       t.match(await site.ctl('reload'), /^reloaded/)
       await page.locator('#troubles li', { hasText: 'failed' }).waitFor({ state: 'detached' })
       t.match((await site.status()).release, { failed: false })
+      await run.stop(t)
+    }),
+
+  'in the upgrade of a pool, the page follows the new parent while the old one drains': (t) =>
+    withScene(t, ['--kids', '3', '--upgrade', 'on', '--status-full'], async (scene) => {
+      const { site, run, page, waitForText } = scene
+      const [client] = await holdRequests(scene, 1)
+      const oldPid = (await site.status()).pid
+      site.link('two', app(200, site.path('gates', 'open')))
+      const upgrade = site.ctl('upgrade')
+      await waitForText('troubles', /in progress for \d+s: the new parent is starting/)
+      const queued = [site.ctl('reload'), site.ctl('upgrade')]
+      await run.logged(/^admin command: \/reload/)
+      await run.logged(/^admin command: \/upgrade/, 2)
+      await takeScreenshot(page, 'pool-upgrading')
+      site.write('gates', { open: '' })
+      t.match(await upgrade, /^the new parent is up/)
+      t.match(await Promise.all(queued), [
+        /^1: this reload did not run, .* repeat the command/,
+        /^1: this upgrade did not run, .* repeat the command/,
+      ])
+      await waitForText('about', `pid ${(await site.status()).pid} `)
+      await waitForText('events', 'Upgraded: this parent has taken over')
+      await assertSameAsStatus(t, scene, 'upgrade')
+      t.ok(isAlive(oldPid), 'the old parent still drains')
+      await takeScreenshot(page, 'pool-upgraded')
+      client?.socket.resetAndDestroy()
+      await stopNewParent(t, scene)
+    }),
+
+  'the upgrade of one copy is shown while it runs, and then its result': (t) =>
+    withScene(t, ['--upgrade', 'on'], async (scene) => {
+      const { site, run, page, waitForText } = scene
+      site.link('two', app(200, site.path('gates', 'open')))
+      const upgrade = site.ctl('upgrade')
+      await run.logged(/^upgrade: the old kids must exit/)
+      await waitForText('kid', 'There are no kids')
+      await waitForText('phase', 'Upgrading')
+      await waitForText('troubles', /in progress for \d+s: the new parent is starting/)
+      await assertSameAsStatus(t, scene, 'upgrade')
+      const { port } = new URL(String(await page.evaluate('location.href')))
+      for (let i = 0; i < 10; i++) {
+        const { text } = await sendRequest(Number(port), '/status')
+        t.match(JSON.parse(text).upgrade, { state: 'running' }, 'only the old parent answers')
+      }
+      await takeScreenshot(page, 'one-copy-upgrading')
+      site.write('gates', { open: '' })
+      await upgrade
+      await waitForText('troubles', /completed at [\d:]+: this parent has taken over/)
+      await waitForText('events', 'Upgraded')
+      await takeScreenshot(page, 'one-copy-upgraded')
+      await stopNewParent(t, scene)
+    }),
+
+  'a failed upgrade of one copy is neither a rollback nor a reload': (t) =>
+    withScene(t, ['--upgrade', 'on', '--status-full'], async (scene) => {
+      const { site, run, page, waitForText } = scene
+      site.write('one', app(200, site.path('gates', 'open')))
+      site.link('two', brokenApp)
+      t.match(await site.ctl('upgrade'), /^1: the new parent ended/)
+      await waitForText('troubles', /so the old parent is starting its kids again: .*on purpose/)
+      await takeScreenshot(page, 'one-copy-upgrade-failed-starting')
+      t.notMatch(await readStory(page), /rollback|reload:? in progress/i)
+      site.write('gates', { open: '' })
+      await waitForText('events', 'The old parent has started its kids again')
+      await waitForText('troubles', /failed at [\d:]+, so the old parent was kept/)
+      await assertSameAsStatus(t, scene, 'upgrade')
+      await takeScreenshot(page, 'one-copy-upgrade-failed')
+
+      site.write('one', brokenApp)
+      await site.ctl('upgrade')
+      await waitForText('events', "The restart of the old parent's kids failed")
+      t.notMatch(await readStory(page), /roll(ed )?back|reload failed|reloaded/i)
+      await takeScreenshot(page, 'one-copy-upgrade-failed-in-place')
+      await run.stop(t)
+    }),
+
+  'a failed upgrade of a pool is shown, on the public address without its reason': (t) =>
+    withScene(t, ['--kids', '2', '--upgrade', 'on'], async ({ site, run, page, waitForText }) => {
+      site.link('two', brokenApp)
+      await site.ctl('upgrade')
+      await waitForText('troubles', /failed at [\d:]+, so the old parent was kept/)
+      await waitForText('events', 'An upgrade failed')
+      t.notMatch(await readStory(page), /on purpose/)
+      t.match(await site.ctl('status'), /\nupgrade +failed at .*on purpose/)
+      await takeScreenshot(page, 'pool-upgrade-failed')
       await run.stop(t)
     }),
 

@@ -47,7 +47,12 @@ const queuePollIntervalMs = 200
 /** The features that have something to hand over. */
 export interface HandoverFeatures {
   readonly admin:
-    | { readonly handoverListeners: readonly KeyedListener[]; stopAcceptingForHandover(): void }
+    | {
+        readonly handoverListeners: readonly KeyedListener[]
+        stopAcceptingForHandover(): void
+        onUpgradeStarted(): void
+        onUpgradeFailed(reason: string): void
+      }
     | undefined
   readonly messages: {
     /** Calls `ready` when the new parent is about to start its kids. Never rejects. */
@@ -128,8 +133,10 @@ export class Upgrade {
     const { refusalReason } = this
     if (refusalReason !== undefined) {
       server.log.error({ event: 'upgrade.refused' }, refusalReason)
+      this.#features.admin?.onUpgradeFailed(refusalReason)
       throw new UsageError(refusalReason)
     }
+    this.#features.admin?.onUpgradeStarted()
     server.parent?.dispatch({ type: 'upgrading', on: true })
     try {
       await this.#handOverToNewParent(files, pidFile, update, isForced)
@@ -140,6 +147,7 @@ export class Upgrade {
         { event: 'upgrade.failed' },
         `upgrade failed: ${firstLineOfError(error)}${suffix}`,
       )
+      this.#features.admin?.onUpgradeFailed(firstLineOfError(error))
       // A queued reload or rollback starts kids itself, unless it is refused.
       if (this.#hasDrainedKids) {
         this.#hasDrainedKids = false

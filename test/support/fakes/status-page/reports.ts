@@ -97,6 +97,7 @@ export class FakeServer {
         ? [{ at: now - 4 * minute, ok: false, generation: 3, reason: reloadFailure }]
         : [{ at: now - 47 * minute, ok: true, generation: 3, reason: '' }],
       reloadsFailed: isInTrouble ? 1 : 0,
+      reloadsCanceled: 0,
       maxKids: Math.max(16, this.#spec.kids),
       oneCopyHint: undefined,
       suggestedSlots: undefined,

@@ -154,7 +154,12 @@ function createUpgrade(t: Test, options: Partial<Options> = {}, env: NodeJS.Proc
   const upgrade = new Upgrade(
     server.server,
     {
-      admin: { handoverListeners: [], stopAcceptingForHandover: recorder('hand over admin') },
+      admin: {
+        handoverListeners: [],
+        stopAcceptingForHandover: recorder('hand over admin'),
+        onUpgradeStarted() {},
+        onUpgradeFailed() {},
+      },
       schedule: { handoverState: undefined },
       messages: {
         async sendToNewParent(socket, beforeKids) {
