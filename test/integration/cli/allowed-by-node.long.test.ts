@@ -47,8 +47,8 @@ for (const [title, flags] of portChoosers)
       await once(setup, 'request')
       await new Promise((resolve) => setup.close(resolve))
       for (let step = 0; step < 4; step++) await sleep(300)
-      note(await fetch('http://127.0.0.1:' + port).catch(({ cause }) => cause.code))
-      serve()`
+      const result = await fetch('http://127.0.0.1:' + port).catch(({ cause }) => cause.code)
+      serve().on('listening', () => note(result))`
     const { port, run, notes, noted } = await start(t, body, flags)
     await run.ready()
     // The callback of close() waits for this connection.
@@ -163,8 +163,8 @@ for (const [title, flags] of portChoosers)
 
 test('check of the own port: a second port is refused until the app opens it', async (t) => {
   const body = `await once(serve(), 'request')
-    note(await fetch('http://127.0.0.1:' + (port + 1)).catch(({ cause }) => cause.code))
-    serve(port + 1)`
+    const result = await fetch('http://127.0.0.1:' + (port + 1)).catch(({ cause }) => cause.code)
+    serve(port + 1).on('listening', () => note(result))`
   const { port, run, notes, noted } = await start(t, body)
   await run.ready()
   const pid = await fetchBody(port)

@@ -41,8 +41,9 @@ export function refuseNewCalls(getListeners: () => readonly ListenerAddress[]): 
     const remote = args[0] === 'connect' ? binding.getPeerName(fdOf(this)) : -1
     if (typeof remote === 'number') return Reflect.apply(emit, this, args)
     const { family, path, host, port } = remote
+    // Not only in the backlog: with the option `listen`, a kid without a server accepts too.
     const isOwn = getListeners().some((each) =>
-      family === 'unix' ? each.path === path : isInTcpBacklog(fdOf(this), each),
+      family === 'unix' ? each.path === path : findServerEnd(fdOf(this), each) !== undefined,
     )
     if (!isOwn) return Reflect.apply(emit, this, args)
     const target = family === 'unix' ? { address: path } : { address: host, port }
@@ -59,16 +60,20 @@ export function refuseNewCalls(getListeners: () => readonly ListenerAddress[]): 
   }
 }
 
-/** False except on Linux. */
-function isInTcpBacklog(fd: number, { host, port }: ListenerAddress): boolean {
+function isInTcpBacklog(fd: number, listener: ListenerAddress): boolean {
+  return findServerEnd(fd, listener)?.inode === 0
+}
+
+/** The other end of a TCP connection to this listener. Undefined except on Linux. */
+function findServerEnd(fd: number, { host, port }: ListenerAddress): { inode: number } | undefined {
   const [local, remote] = [binding.getSocketName(fd), binding.getPeerName(fd)]
-  if (typeof local === 'number' || typeof remote === 'number') return false
-  if (host === undefined || remote.port !== port) return false
-  if (!['::', '0.0.0.0', unmapIPv4(remote.host)].includes(unmapIPv4(host))) return false
+  if (typeof local === 'number' || typeof remote === 'number') return undefined
+  if (host === undefined || remote.port !== port) return undefined
+  if (!['::', '0.0.0.0', unmapIPv4(remote.host)].includes(unmapIPv4(host))) return undefined
   // The table has no such end if the peer is another machine, or a listener of the other family.
   const [address, peerAddress] = [remote, local].map((end) => formatAsSeenBy(host, end))
-  return readTcpConnections(port).some(
-    (end) => end.inode === 0 && end.address === address && end.peerAddress === peerAddress,
+  return readTcpConnections(port).find(
+    (end) => end.address === address && end.peerAddress === peerAddress,
   )
 }
 
