@@ -22,6 +22,8 @@ interface ChangeRequest {
   readonly kind: ChangeKind
   readonly done: Deferred<unknown>
   readonly controller: AbortController
+  /** Whether no earlier change may hold it up by a wait that is optional. */
+  isUrgent: boolean
 }
 
 /** The queue of a server's reloads, rollbacks and upgrades. */
@@ -38,15 +40,19 @@ export class ChangeQueue {
 
   readonly #onChangeQueuedBehindReload: () => void
   readonly #onChangeEnded: () => void
+  readonly #onUrgentChangeWaits: () => void
 
   /**
    * `onChangeQueuedBehindReload` is called when another change has to wait for a reload, and
-   * `onChangeEnded` after each change, before the next one starts.
+   * `onChangeEnded` after each change, before the next one starts. `onUrgentChangeWaits` is called
+   * when an urgent change is queued behind another, and after each change that it has waited for.
    */
   constructor(
     onChangeQueuedBehindReload: () => void = () => {},
     onChangeEnded: () => void = () => {},
+    onUrgentChangeWaits: () => void = () => {},
   ) {
+    this.#onUrgentChangeWaits = onUrgentChangeWaits
     this.#onChangeEnded = onChangeEnded
     this.#onChangeQueuedBehindReload = onChangeQueuedBehindReload
   }
@@ -79,11 +85,17 @@ export class ChangeQueue {
    * Queues a change, which starts when all earlier ones are done. Of several queued changes of one
    * kind, only the last is performed, and all callers get its result.
    */
-  enqueue<Result>(kind: ChangeKind, change: PerformChange<Result>): Promise<Result> {
+  enqueue<Result>(
+    kind: ChangeKind,
+    change: PerformChange<Result>,
+    { isUrgent = false } = {},
+  ): Promise<Result> {
     if (this.#createRefusal !== undefined) return Promise.reject(this.#createRefusal(kind))
+    if (isUrgent && this.#currentRequest !== undefined) this.#onUrgentChangeWaits()
     const queuedRequest = this.#queuedRequests.get(kind)
     if (queuedRequest !== undefined) {
       queuedRequest.change = change
+      queuedRequest.isUrgent ||= isUrgent
       // Of a reload and a rollback, the one requested last must run last.
       if (
         isReload(queuedRequest) &&
@@ -99,6 +111,7 @@ export class ChangeQueue {
       kind,
       done: new Deferred<unknown>(),
       controller: new AbortController(),
+      isUrgent,
     }
     this.#queuedRequests.set(kind, request)
     this.#startNextRequest()
@@ -165,6 +178,8 @@ export class ChangeQueue {
     if (this.#currentRequest !== request) return
     this.#currentRequest = undefined
     this.#onChangeEnded()
+    if ([...this.#queuedRequests.values()].some(({ isUrgent }) => isUrgent))
+      this.#onUrgentChangeWaits()
     this.markOptionsApplied()
     this.#startNextRequest()
   }

@@ -79,6 +79,7 @@ export class ServerLifecycle {
   readonly changeQueue = new ChangeQueue(
     () => this.parent?.dispatch({ type: 'reloadQueued' }),
     () => this.parent?.dispatch({ type: 'changeEnded' }),
+    () => this.parent?.dispatch({ type: 'skipPredrain' }),
   )
   readonly startupExits = new StartupExitTracker()
   readonly socketPlaceholders = new SocketPlaceholders()

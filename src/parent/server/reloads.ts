@@ -161,7 +161,6 @@ export class ReloadController {
   ): Promise<ReloadResult> {
     const merged = this.#mergeWithQueuedReload(reload)
     this.#queuedReload = merged
-    if (merged.mode.force) this.hurryRunningChange()
     const { generation, release, check } = await this.changeQueue.enqueue(
       'reload',
       async (signal) => {
@@ -171,6 +170,7 @@ export class ReloadController {
         await perform(signal, merged)
         return this.lastReport as ReloadReport
       },
+      { isUrgent: merged.mode.force === true },
     )
     const passed = check.verdict === 'passed'
     const summary = summarizeCheck(release, check)
@@ -179,12 +179,6 @@ export class ReloadController {
         `the strict reload failed, but generation ${generation} is serving: ${summary}`,
       )
     return { generation, passed, summary }
-  }
-
-  /** Call this before an urgent change is queued, so that no wait of one copy holds it up. */
-  hurryRunningChange(): void {
-    if (this.changeQueue.currentKind !== undefined)
-      this.#lifecycle.parent?.dispatch({ type: 'skipPredrain' })
   }
 
   /** The queued reload's caller gets the result of `later`, so include that reload or reject it. */
@@ -277,15 +271,15 @@ export class ReloadController {
     // Choose the target now: if a running reload fails meanwhile, the rollback must not go back two
     // releases.
     const release = releases.rollbackTarget(state.generations.current)
-    this.hurryRunningChange()
-    await this.changeQueue.enqueue('rollback', async (signal) => {
+    const restore = async (signal: AbortSignal) => {
       if (
         rolloutChangingPool(state) !== undefined ||
         releases.releaseOf(state.generations.current) !== release
       ) {
         await this.#restoreRelease(release, signal)
       }
-    })
+    }
+    await this.changeQueue.enqueue('rollback', restore, { isUrgent: true })
     const result = describeRollback(release)
     this.#lifecycle.reporter.logger.info({ event: 'release.rolled_back' }, result.message)
     return result

@@ -92,6 +92,25 @@ const tests: Record<string, (t: Test) => Promise<void>> = {
   'upgrade --force does not wait': (t) => assertDrainsAtOnce(t, undefined, 'upgrade --force'),
   'reload --force ends a wait': (t) => assertDrainsAtOnce(t, 'reload', 'reload --force'),
   'upgrade --force ends a wait': (t) => assertDrainsAtOnce(t, 'reload', 'upgrade --force'),
+  'reload --force ends the wait of an upgrade that is queued before it': async (t) => {
+    const site = await startOneCopy(t, endlessWait)
+    await site.hold()
+    const commands = [site.startCommand('reload')]
+    await site.waitForPredrain()
+    commands.push(site.startCommand('upgrade'))
+    await site.run.logged(/^upgrade: waiting/)
+    commands.push(site.startCommand('reload', '--force'))
+    await waitForDrain(site)
+    // The second copy accepts this request from the backlog.
+    const connection = new Connection(site.port)
+    const response = connection.request('/hang')
+    site.release()
+    await site.run.logged(/^holding/, 2)
+    t.equal((await waitForDrain(site)).predrain, undefined)
+    connection.disconnect()
+    await Promise.all([response, ...commands.map(({ ended }) => ended)])
+    await site.end(3)
+  },
   'a stop ends the wait of a reload': (t) => assertDrainsAtOnce(t, 'reload', 'stop'),
   'a stop ends the wait of an upgrade': (t) => assertDrainsAtOnce(t, 'upgrade', 'stop'),
 

@@ -279,14 +279,13 @@ export class Service {
       this.#pendingUpgrade = undefined
     }
     this.#upgrade.isNextForced = isForced
-    if (isForced) this.#server.reloads.hurryRunningChange()
     this.#pendingUpgrade = environment ?? this.#pendingUpgrade
     if (changeQueue.isPending('reload'))
       this.#server.log.info(
         { event: 'upgrade.waiting' },
         'upgrade: waiting for the reload to finish',
       )
-    return changeQueue.enqueue('upgrade', () => {
+    const perform = () => {
       const update = this.#pendingUpgrade
       this.#pendingUpgrade = undefined
       this.#warnings = [
@@ -298,7 +297,8 @@ export class Service {
         ),
       ]
       return this.#upgrade.run(this.configFiles(), this.#pidFile, update)
-    })
+    }
+    return changeQueue.enqueue('upgrade', perform, { isUrgent: isForced })
   }
 
   /** See `ServerService.canUpgrade`. @internal */

@@ -166,3 +166,20 @@ test('ChangeQueue: reports what is pending, and each new change that waits for a
     )
   }
 })
+
+test('ChangeQueue: an urgent change hurries each change before it, and none after it', async (t) => {
+  const events: string[] = []
+  const queue = new ChangeQueue(undefined, undefined, () => events.push('hurry'))
+  const enqueue = (kind: 'reload' | 'rollback' | 'upgrade', isUrgent: boolean) =>
+    queue.enqueue(kind, async () => void events.push(kind), { isUrgent })
+  await Promise.all([
+    enqueue('reload', false),
+    enqueue('reload', false),
+    enqueue('rollback', true),
+    enqueue('upgrade', false),
+  ])
+  t.equal(events.join(' '), 'reload hurry hurry reload hurry rollback upgrade')
+  events.length = 0
+  await Promise.all([enqueue('upgrade', true), enqueue('reload', true), enqueue('reload', false)])
+  t.equal(events.join(' '), 'upgrade hurry hurry reload', 'a merged change stays urgent')
+})

@@ -50,7 +50,6 @@ export class ServiceServer extends ScriptedServer {
       return []
     },
     reportInvalidOptions: (reason: string) => this.record('rejected', reason),
-    hurryRunningChange: () => {},
     restartKids: () => this.record('restartKids'),
   }
 
