@@ -18,7 +18,11 @@ import {
 import { assignConnections } from './orders/assign-connections.js'
 import { blameKidsForAnswers } from './orders/blame.js'
 import { sendAcceptOrder } from './orders/orders.js'
-import { sendStandingOrders, standingOrderSizeForIdleKid } from './orders/standing-orders.js'
+import {
+  continuationSize,
+  sendStandingOrders,
+  standingOrderSizeForIdleKid,
+} from './orders/standing-orders.js'
 import { superviseScheduledRun } from './pool/scheduled-runs.js'
 import { countOpenOrders, type OpenOrders } from './pool-snapshot.js'
 import { evaluateCanary } from './rollout/canary.js'
@@ -114,6 +118,7 @@ function orderKidsForListener(step: Step, listener: ListenerState, depth: number
     return 0
   }
   if (depth > 0) listener.emptyWakeups = 0
+  if (depth > 1) listener.lastQueuedAt = now
   // An order would outdate a snapshot at once, whereas the rest of a turn without one can reuse it.
   const { openOrderCount, reservedConnections, standingConnections } =
     depth > 0 && step.cachedSnapshot === undefined
@@ -136,7 +141,7 @@ function orderKidsForListener(step: Step, listener: ListenerState, depth: number
     state.settings.maxOrders - openOrderCount,
   )
   findings.hasLateOrder = false
-  const unservedCount = sendOrders(step, number, shares, waitingCount, standingConnections)
+  const unservedCount = sendOrders(step, listener, shares, waitingCount, standingConnections)
   if (
     openOrderCount === 0 &&
     unservedCount === waitingCount &&
@@ -154,7 +159,7 @@ function orderKidsForListener(step: Step, listener: ListenerState, depth: number
  */
 function sendOrders(
   step: Step,
-  listener: number,
+  listener: ListenerState,
   shares: ReturnType<typeof assignConnections>,
   waitingCount: number,
   standingConnections: number,
@@ -172,10 +177,18 @@ function sendOrders(
         : 0
     if (standingCount > share) {
       spareCount -= standingCount - share
-      sendAcceptOrder(step, kid, listener, standingCount, 'standing')
+      sendAcceptOrder(step, kid, listener.number, standingCount, 'standing')
     } else {
       unservedCount -= share
-      sendAcceptOrder(step, kid, listener, share, isForQueue ? 'queue' : 'plain')
+      const kind = isForQueue ? 'queue' : 'plain'
+      sendAcceptOrder(
+        step,
+        kid,
+        listener.number,
+        share,
+        kind,
+        continuationSize(step, kid, listener),
+      )
     }
   }
   return unservedCount

@@ -30,7 +30,7 @@ import { classifyAcceptError, meansEmptyBacklog } from './listeners/accept-error
 import { backOffListener, beginAcceptAttempt } from './listeners/backoff.js'
 import { onOverloadStatus } from './listeners/newest-first.js'
 import { beginUse, markRecentlyUsed, onFailure } from './orders/failing-kids.js'
-import { consumeStandingOrder, endOrder } from './orders/orders.js'
+import { consumeStandingOrder, continueAsStandingOrder, endOrder } from './orders/orders.js'
 import { unfreezeIfKidStarted } from './pool/freeze.js'
 import { retireKid } from './pool/retirement.js'
 import { updateCanaryOnKidUp } from './rollout/canary.js'
@@ -327,13 +327,14 @@ function onOrderAnswered(
   const { counters } = state
   const { misbehaviorBudget } = state.pool
   const listener = getListener(state, order.listener)
+  if (order.isLate) counters.late++
+  if (count > 0) continueAsStandingOrder(order)
   // A standing order stays open while the kid has more to accept.
   const staysOpen = order.isStanding && code === undefined && count > 0 && count < order.count
   if (staysOpen) consumeStandingOrder(state, kid, order, count, now)
   else endOrder(state, kid, order)
   listener.ordersAtOnce = 0
   listener.findings.hasLateOrder = false
-  if (order.isLate) counters.late++
   if (count > 0) {
     counters.accepted += count
     listener.accepted += count
@@ -355,7 +356,8 @@ function onOrderAnswered(
       kid.acceptedCount += count
       occupySlots(step, kid, order.seq, count)
     }
-  } else {
+  } else if (!order.isStanding || order.standingCount === undefined) {
+    // Not for the normal end of a plain order that has gone on as a standing one.
     counters.empty++
     kid.hasShortConnections = false
     // An empty answer is normal if the order was late (another kid was ordered meanwhile), if a

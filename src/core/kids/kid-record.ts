@@ -24,7 +24,12 @@ export interface Order {
   /**
    * The order is for the kid's next free slots and reserves no connections: see standing-orders.ts.
    */
-  readonly isStanding: boolean
+  isStanding: boolean
+  /**
+   * Set if the kid was sent a standing order of this size, which counts as a plain one until its
+   * first connection. So it reserves that connection, and can be late.
+   */
+  readonly standingCount: number | undefined
   /** The order needs no slots, and its connections begin parked: see newest-first.ts. */
   readonly isForRequestQueue: boolean
   /**

@@ -12,6 +12,8 @@ export function newListenerState(number: ListenerNumber, depthKnown: boolean) {
     depthKnown,
     /** How often the listener has become readable since its backlog was last seen non-empty. */
     emptyWakeups: 0,
+    /** When the backlog last had several connections, which a lone client never causes. */
+    lastQueuedAt: Number.NEGATIVE_INFINITY,
     watched: false,
     open: true,
     /** When this parent opened it for an app, and for which kid. Undefined if it was inherited. */

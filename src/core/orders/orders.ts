@@ -17,7 +17,8 @@ const never = Number.POSITIVE_INFINITY
 
 /**
  * Orders a kid to accept connections. A standing order is for the next free slots, so the kid may
- * be full; its timeout starts when a slot is free (see `freeSlots`).
+ * be full; its timeout starts when a slot is free (see `freeSlots`). With `standingCount`, a plain
+ * order goes on as a standing one.
  */
 export function sendAcceptOrder(
   step: Step,
@@ -25,6 +26,7 @@ export function sendAcceptOrder(
   listener: ListenerNumber,
   count: number,
   kind: 'plain' | 'standing' | 'queue' = 'plain',
+  standingCount?: number,
 ): void {
   const [isStanding, isForRequestQueue] = [kind === 'standing', kind === 'queue']
   const { numbers, counters } = step.state
@@ -32,23 +34,55 @@ export function sendAcceptOrder(
     announceLastOrder(step, kid)
   const isBusy = isFull(kid)
   const seq = numbers.nextSeq++
-  const flags = { isStanding, isForRequestQueue, isLate: false, isEmptyAnswerExcused: isStanding }
-  const order = { seq, listener, count, timeoutStartedAt: never, dueAt: never, ...flags }
+  const order: Order = {
+    seq,
+    listener,
+    count,
+    timeoutStartedAt: never,
+    dueAt: never,
+    isStanding,
+    standingCount,
+    isForRequestQueue,
+    isLate: false,
+    isEmptyAnswerExcused: isStanding,
+  }
   if (!isStanding || !isBusy || kid.canOvercommit) startOrderTimeout(order, kid, step.now)
   kid.order = order
   // In a test, the kid may have sent `leaving` while the order was in transit.
   if (kid.stage === 'up') kid.since = step.now
   counters.orders++
-  if (isStanding) counters.standing++
+  if (isSentAsStanding(order)) counters.standing++
   step.cachedSnapshot = undefined
-  const effect = { type: 'order', kid: kid.number, seq, listener, count, isStanding } as const
+  const effect = {
+    type: 'order',
+    kid: kid.number,
+    seq,
+    listener,
+    count: standingCount ?? count,
+    isStanding: isSentAsStanding(order),
+  } as const
   step.effects.push(isForRequestQueue ? { ...effect, forQueue: true } : effect)
+}
+
+function isSentAsStanding({ isStanding, standingCount }: Order): boolean {
+  return isStanding || standingCount !== undefined
+}
+
+/** Ends the plain part of an order that goes on as a standing one. Does nothing to any other. */
+export function continueAsStandingOrder(order: Order): void {
+  if (order.isStanding || order.standingCount === undefined) return
+  order.count = order.standingCount
+  order.isStanding = true
+  order.isEmptyAnswerExcused = true
+  order.isLate = false
 }
 
 /** Resumed connections have filled the kid's slots again, so an empty answer is not its fault. */
 export function allowEmptyAnswer({ order, canOvercommit }: Kid): void {
   if (order === undefined || canOvercommit) return
   order.isEmptyAnswerExcused = true
+  // The kid answers such an order only when a slot is free again.
+  continueAsStandingOrder(order)
   if (order.isStanding) order.timeoutStartedAt = order.dueAt = never
 }
 
@@ -72,7 +106,7 @@ export function consumeStandingOrder(
 /** Cancels an order that never reached its kid. */
 export function cancelOrder(state: State, kid: Kid, order: Order): void {
   state.counters.orders--
-  if (order.isStanding) state.counters.standing--
+  if (isSentAsStanding(order)) state.counters.standing--
   endOrder(state, kid, order)
 }
 

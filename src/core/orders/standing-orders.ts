@@ -3,8 +3,10 @@
 import { MAX_STANDING_ORDER_SIZE } from '../../protocol/standing-order-size.js'
 import { isWithheldFromOrders, type Kid, servesListener } from '../kids/kid-record.js'
 import { getKidState } from '../kids/kid-states.js'
+import type { ListenerState } from '../listeners/listener-record.js'
 import type { State } from '../state.js'
 import { poolSnapshot, type Step } from '../step.js'
+import { isInRotation } from './failing-kids.js'
 import { sendAcceptOrder } from './orders.js'
 
 /** The size of a long order, which usually ends early, when the kid finds the backlog empty. */
@@ -14,6 +16,8 @@ const longOrderSize = 64
  * listener wait at most 8 times this long for a free kid.
  */
 export const SHORT_CONNECTION_MS = 5
+/** For this long after several connections have waited, a kid will probably find another. */
+const recentQueueMs = 10
 
 /*
  * Without a standing order, a kid that finishes a connection reports it, sleeps, is ordered and
@@ -53,6 +57,21 @@ export function standingOrderSizeForIdleKid(
   return kid.hasShortConnections && canTakeStandingOrder(kid) && allowsStandingOrders(state)
     ? standingOrderSize(state, kid, fairShare, uncoveredCount)
     : 0
+}
+
+/**
+ * The size of the long order as which an idle kid's plain order goes on, if any. With a few quick
+ * clients, the backlog is too short for a standing order, but has the next one when the kid is done.
+ */
+export function continuationSize(
+  { state, now }: Step,
+  kid: Kid,
+  { lastQueuedAt }: ListenerState,
+): number | undefined {
+  if (now - lastQueuedAt >= recentQueueMs || !canTakeLongOrder(state, kid)) return undefined
+  // A kid that fails is quick too, and must take turns with the others.
+  const mayGoOn = canTakeStandingOrder(kid) && !isInRotation(kid) && allowsStandingOrders(state)
+  return mayGoOn ? longOrderSize : undefined
 }
 
 /**

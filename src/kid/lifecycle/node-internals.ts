@@ -46,6 +46,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'WATCH_REPORT_DEPENDENCIES, which makes the module loader call process.send', purpose: 'finding the files for --watch' },
   { kind: 'private', name: 'that async hooks do not see a then() whose species is not a promise', purpose: "starting a client outside every library's context" },
   { kind: 'private', name: 'that libuv runs the check handle that was started last first, and so before the immediates', purpose: "running a handler's immediates before its first data" },
+  { kind: 'private', name: '_idlePrev of an immediate', purpose: 'speed: accepting without another iteration of the event loop if no immediate is pending' },
   { kind: 'private', name: "process.domain, and cls-hooked's process.namespaces with their active, _set, enter() and exit()", purpose: "keeping one client's context away from another" },
   { kind: 'private', name: 'process._debugEnd()', purpose: 'closing the inspector after a profile or a heap snapshot', probe: () => !process.features.inspector || hasFunction(process, '_debugEnd') },
   { kind: 'private', name: 'the handler of SIGUSR1, and the text "Debugger listening on"', purpose: 'profiles and heap snapshots of kids' },

@@ -390,7 +390,10 @@ function turnViolations(
     const previousListener = before.listeners[number]
     const depth = depths[number] ?? 0
     const sentOrders = effects.filter(
-      (effect) => effect.type === 'order' && effect.listener === number && !effect.isStanding,
+      (effect) =>
+        effect.type === 'order' &&
+        effect.listener === number &&
+        (!effect.isStanding || after.kids.get(effect.kid)?.order?.isStanding === false),
     )
     const hasLateOrder = [...after.kids.values()].some(
       ({ number: kid, order }) =>

@@ -5,6 +5,7 @@
 
 import { test } from 'tap'
 import type { CoreSettings } from '../../../src/core/settings.js'
+import { ADOPTED_SEQ } from '../../../src/protocol/limits.js'
 import { describeOrders, effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
@@ -112,10 +113,73 @@ function orderSizes(scenario: Scenario, waitingCount: number): number[] {
   return ofType(scenario.arriveAndTurn(waitingCount), 'order').map(({ count }) => count)
 }
 
-test('long orders: quick kids get them only if several connections wait for each', async (t) => {
-  t.strictSame(orderSizes(idleHandlers(), 1), [1])
-  t.strictSame(orderSizes(idleHandlers(), 3), [1, 1])
-  t.strictSame(orderSizes(idleHandlers(), 4), [64, 64])
+/** Quick kids that have just had a queue. Kid 2 has an order for one more client. */
+function continuedOrder(): Scenario {
+  const scenario = idleHandlers()
+  scenario.arriveAndTurn()
+  return scenario
+}
+
+test('continued order: is given only shortly after several connections have waited', async (t) => {
+  for (const [pauseMs, size] of [
+    [9, 64],
+    [10, 1],
+  ] as const) {
+    const scenario = idleHandlers()
+    scenario.advance(pauseMs)
+    t.strictSame(orderSizes(scenario, 1), [size], `after ${pauseMs} ms`)
+  }
+})
+
+test('continued order: is not given to a kid that has failed', async (t) => {
+  const scenario = idleHandlers({ minSpare: 1 })
+  for (const kid of [1, 2]) scenario.receiveLine(kid, 'failure')
+  t.strictSame(orderSizes(scenario, 1), [1])
+})
+
+test('continued order: reserves its first connection, and no further one', async (t) => {
+  const scenario = continuedOrder()
+  t.strictSame(describeOrders(scenario.turn()), [], 'no other kid is ordered for it')
+  scenario.answerOrder(2, 1)
+  t.equal(scenario.kidState(2), 'booked')
+  t.strictSame(describeOrders(scenario.arriveAndTurn()), ['1 x 64'])
+})
+
+test('continued order: can be late, so that another kid gets its connection', async (t) => {
+  const scenario = continuedOrder()
+  const effects = scenario.advance(scenario.state.settings.lateAfter)
+  t.match(ofType(effects, 'order'), [{ kid: 1 }])
+  scenario.answerOrder(2, 1)
+  t.match(scenario.state.counters, { late: 1 })
+})
+
+test('continued order: is empty only if it has brought no connection', async (t) => {
+  for (const acceptedCount of [0, 1]) {
+    const scenario = continuedOrder()
+    if (acceptedCount > 0) scenario.answerOrder(2, acceptedCount)
+    scenario.answerOrder(2, 0)
+    t.equal(scenario.state.counters.empty, 1 - acceptedCount)
+  }
+})
+
+test('continued order: has no timeout while an adopted connection holds the slot', async (t) => {
+  const scenario = continuedOrder()
+  scenario.receiveLine(2, 'adopted 1')
+  scenario.receiveLine(2, `resume ${ADOPTED_SEQ} 1`)
+  t.match(ofType(scenario.turn(), 'order'), [{ kid: 1 }])
+  scenario.answerOrder(1, 1)
+  t.strictSame(ofType(scenario.advance(60_000), 'kill'), [])
+})
+
+test('long orders: reserve nothing only if several connections wait for each quick kid', async (t) => {
+  for (const [waitingCount, reservedConnections] of [
+    [3, 2],
+    [4, 0],
+  ] as const) {
+    const scenario = idleHandlers()
+    t.strictSame(orderSizes(scenario, waitingCount), [64, 64])
+    t.match(scenario.poolSnapshot.orders, [{ reservedConnections }])
+  }
   t.strictSame(orderSizes(idleHandlers({}, quickMs), 4), [1, 1])
 })
 
