@@ -256,7 +256,7 @@ export type Effect = Action | Notification
 /** An operation for the parent to perform. */
 export type Action =
   /**
-   * `isStanding`: the kid is busy, and the order is for its next free slot. `forQueue`: the order
+   * `isStanding`: the order is for the kid's next free slots. `forQueue`: the order
    * needs no slot, because the kid queues the requests.
    */
   | {
