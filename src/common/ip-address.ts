@@ -20,9 +20,13 @@ export function isLoopbackHost(host = '::'): boolean {
 
 /**
  * Picks the address to listen on from those of a host name, of which there is at least one. Like
- * Node.js, it avoids fe80::/10, which cannot be bound without an interface.
+ * Node.js, it avoids fe80::/10, which cannot be bound without an interface. A replaced `dns.lookup`
+ * may ignore `all` and give one string, which works under Node.js 20.
  */
-export function pickListenAddress(addresses: readonly { readonly address: string }[]): string {
+export function pickListenAddress(
+  addresses: readonly { readonly address: string }[] | string,
+): string {
+  if (typeof addresses === 'string') return addresses
   const hosts = addresses.map(({ address }) => address)
   return hosts.find((host) => !/^fe[89ab][\da-f]:/i.test(host)) ?? (hosts[0] as string)
 }

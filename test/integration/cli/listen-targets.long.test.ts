@@ -29,6 +29,18 @@ test('listen(): the link-local first address of a host name is skipped', async (
   await run.stop(t)
 })
 
+test('listen(): a replaced dns.lookup may ignore `all`, as under Node.js 20', async (t) => {
+  const run = runApp(
+    t,
+    `require('node:dns').lookup = (host, options, callback = options) =>
+      process.nextTick(callback, null, '127.0.0.1', 4)
+    server.listen(0, 'app.test')`,
+  )
+  await run.ready()
+  t.equal(await fetchBody(run.address()), 'served')
+  await run.stop(t)
+})
+
 for (const target of ['socket', '{ handle: socket }']) {
   test(`listen(${target}): a net.BoundSocket is served, and the log says why its kid is not up`, {
     skip: !('BoundSocket' in net) && 'this Node.js has no net.BoundSocket',
