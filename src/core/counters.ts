@@ -37,7 +37,10 @@ export interface Counters {
   shed: number
   /** Orders given. */
   orders: number
-  /** The part of `orders` that were standing orders, given to a busy kid for its next free slot. */
+  /**
+   * The part of `orders` that were standing orders, given to a busy or quick kid for its next free
+   * slots.
+   */
   standing: number
   /** Turns of the event loop in which orders were given. */
   rounds: number
