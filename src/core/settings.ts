@@ -60,6 +60,8 @@ export type CoreSettings = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<
   runsPrograms: boolean
   /** Whether a failed first start is retried without limit. */
   retriesStart: boolean
+  /** Whether the user set retryStart. If not, a bot is retried too: see portless-apps.ts. */
+  hasExplicitRetryStart: boolean
   /** False with `listen: 'off'`. */
   hasClients: boolean
   /** Whether the only kids are those of scheduled runs: see scheduled-runs.ts. */

@@ -20,7 +20,8 @@ export function recordExitInFirstStart({ state, now }: Step, kid: Kid, ending: K
     settings.appsCallListen &&
     !Number.isFinite(settings.readyTimeout) &&
     !listeners.some(({ open }) => open)
-  if (!mayHaveNoPort || settings.autoRestart === 'off') return
+  const forbidsRetries = settings.hasExplicitRetryStart && !settings.retriesStart
+  if (!mayHaveNoPort || forbidsRetries || settings.autoRestart === 'off') return
   if (now - kid.spawnedAt < minPortlessRunMs * settings.timeScale) return
   pool.hasRunWithoutPort = true
   pool.failedAttempts = 0

@@ -58,6 +58,7 @@ export function buildCoreSettings(
     hasExplicitDrainGrace: options.given.includes('drainGrace'),
     hasExplicitLeaveTimeout: options.given.includes('leaveTimeout'),
     hasExplicitPickOption: options.given.includes('pick'),
+    hasExplicitRetryStart: options.given.includes('retryStart'),
     hasExplicitShedAfter: options.given.includes('shedAfter'),
     minSpawnIntervalMs: options.warmupDelay ?? 0,
     timeScale,

@@ -127,6 +127,14 @@ test('watch: each save restarts an app that never listens', async (t) => {
   await run.stop(t)
 })
 
+test('watch: the first start may write into a watched directory', async (t) => {
+  const body = "note('seeding'); await sleep(500); serve()"
+  const { run, notes } = await start(t, body, () => ['--watch=.'])
+  await run.logged(/^ready: |has changed/)
+  t.strictSame([notes(), run.lines(/has changed/)], [['seeding'], []])
+  await run.stop(t)
+})
+
 test('bot: an app that has run for 10 s without a port is restarted for ever', async (t) => {
   useRealTimeScale(t)
   const body = `const isFirst = fs.statSync('notes').size === 0

@@ -105,6 +105,12 @@ for (const [title, settings, firstRunSeconds, expectedRuns] of [
   ['an app with a readyTimeout is given up', { ...bot, readyTimeout: 60_000 }, 10, 3],
   ['an app with a port is given up', { ...bot, ...noTimeout, isBacklogLengthKnown: [true] }, 10, 3],
   [
+    'a bot is given up if retryStart is set to off',
+    { ...bot, ...noTimeout, hasExplicitRetryStart: true },
+    10,
+    3,
+  ],
+  [
     'a bot is not restarted without autoRestart',
     { ...bot, ...noTimeout, autoRestart: 'off' },
     10,

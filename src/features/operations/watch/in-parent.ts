@@ -54,7 +54,7 @@ export function watchFiles(server: ServerView): ParentFeature {
   }
 
   /** Updates the watched files for the current options. Only a service reloads by itself. */
-  const updateWatchedFiles = () => {
+  const startWatching = (withNamedPaths: boolean) => {
     const { options, parent, state, service } = server
     if (isStopping(state) || parent === undefined || service === undefined) return
     if (options.watch === undefined) {
@@ -62,7 +62,8 @@ export function watchFiles(server: ServerView): ParentFeature {
       watcher = undefined
       return
     }
-    const { serves, watch: added } = options
+    const { serves } = options
+    const added = withNamedPaths ? options.watch : []
     const servedPaths = serves.kind === 'handler' || serves.kind === 'app' ? [serves.path] : []
     const writtenPaths = filesCreatedByParent(options).flatMap(({ path }) => [path, `${path}.old`])
     // stdout and stderr may be redirected to files too.
@@ -88,6 +89,7 @@ export function watchFiles(server: ServerView): ParentFeature {
     for (const file of uncheckedFiles.values()) reportIfChanged(watcher, file)
     uncheckedFiles.clear()
   }
+  const updateWatchedFiles = () => startWatching(true)
 
   const onLoadedFiles = (generation: number, lines: string) => {
     const knownFiles = loadedByGeneration.get(generation) ?? new Set()
@@ -111,6 +113,10 @@ export function watchFiles(server: ServerView): ParentFeature {
     .on('reload', updateWatchedFiles)
     .on('reloadFailed', updateWatchedFiles)
     .on('startFailed', updateWatchedFiles)
+    .on('slowStart', () => {
+      // An app without a port never comes up.
+      if (!isUpgrade && isInFirstStart(server)) updateWatchedFiles()
+    })
   return {
     createKidResource({ options, identifiers }, _, open) {
       if (options.watch === undefined || !usesBuiltinKid(options.serves)) return undefined
@@ -129,9 +135,12 @@ export function watchFiles(server: ServerView): ParentFeature {
     async open(handover) {
       isUpgrade = handover !== undefined
     },
-    /** A new parent must not reload before it has taken over. */
+    /**
+     * A new parent must not reload before it has taken over. The paths that the user has named are
+     * left for later, because a starting app may write there, as when it seeds its database.
+     */
     beforeFirstSpawn() {
-      if (!isUpgrade) updateWatchedFiles()
+      if (!isUpgrade) startWatching(false)
     },
     onReady: updateWatchedFiles,
     close: () => void watcher?.close(),
