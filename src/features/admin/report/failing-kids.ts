@@ -13,12 +13,12 @@ export function isKidFailing(kid: ShownKid): boolean {
   return isKidUp(kid) && failed >= minFailures && 2 * failed >= total
 }
 
-/** Names the failing kids. Undefined if none fails, or all do, which says nothing about any one. */
+/** Names the failing kids. Undefined if none fails, or no other has shown that it does better. */
 export function describeFailingKids(kids: readonly ShownKid[]): string | undefined {
   const failingKids = kids.filter(isKidFailing)
   const otherKids = kids.filter((kid) => isKidUp(kid) && !isKidFailing(kid))
   const [first] = failingKids
-  if (first === undefined || otherKids.length === 0) return undefined
+  if (first === undefined || !otherKids.some(hasSucceeded)) return undefined
   const numbers = failingKids.slice(0, maxNamedKids).map(({ number }) => number)
   const omittedCount = failingKids.length - numbers.length
   const subject =
@@ -28,6 +28,10 @@ export function describeFailingKids(kids: readonly ShownKid[]): string | undefin
   const unit = first.requests ? 'requests' : 'connections'
   const others = otherKids.length === 1 ? 'the other kid' : 'the other kids'
   return `${subject} failing: ${formatFailures(failingKids)} ${unit} failed in the last 10 s, and ${formatFailures(otherKids)} in ${others}.`
+}
+
+function hasSucceeded({ recent }: ShownKid): boolean {
+  return (recent?.total ?? 0) > (recent?.failed ?? 0)
 }
 
 function formatFailures(kids: readonly ShownKid[]): string {

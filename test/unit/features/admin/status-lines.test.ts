@@ -79,6 +79,7 @@ test('describeStatus: each state has its notice, which a brief status prints too
     [kidsFailing(...Array(7).fill([3, 3]), [0, 1]), 'warn trouble: Kids 1, 2, 3, 4, 5 and 2 more are failing: 21 of 21 connections failed in the last 10 s, and 0 of 1 in the other kid.'],
     [kidsFailing([2, 2], [3, 7], [0, 9])],
     [kidsFailing([5, 5], [5, 5])],
+    [kidsFailing([38, 38], [0, 0], [2, 2])],
     [{ lastLostAt: now - recentMs, crashes: { count: 1, last: { at: now - recentMs, kid: 1 } } }],
   ] as [object, ...string[]][]) {
     const report = statusResponse(changes)
