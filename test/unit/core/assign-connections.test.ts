@@ -21,6 +21,7 @@ const order: Order = {
   timeoutStartedAt: 0,
   dueAt: never,
   isStanding: false,
+  standingCount: undefined,
   isLate: false,
   isEmptyAnswerExcused: false,
 }

@@ -211,7 +211,7 @@ const scenarios: readonly (readonly [
   [
     'kid scheduler: a standing order is answered with each freed slot until it is used up',
     { slots: 1 },
-    'come 5; accept 1: accepted 1 1; next 2; end 1; pass 0: done 1 1, accepted 2 1; end 2; pass 0: done 2 1, accepted 2 1; end 3; pass 0: done 2 1',
+    'come 5; accept 1: accepted 1 1; next 2; end 1: done 1 1, accepted 2 1; pass 0; end 2: done 2 1, accepted 2 1; pass 0; end 3; pass 0: done 2 1',
   ],
   [
     'kid scheduler: a standing order is not answered before the parent knows of the free slot',
