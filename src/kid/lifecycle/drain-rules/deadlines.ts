@@ -149,6 +149,8 @@ export function measureProgress(drain: Omit<Drain, 'actions'>): DrainProgress {
   return {
     isPastStallDeadline: now >= stall,
     isPastLingerDeadline: now >= linger,
+    // Under Node.js, `server.close()` would wait for that input, and a bare SIGTERM would lose it.
+    isPastInputDeadline: now >= (hasShutdownCode(drain.facts) ? linger : stall),
     isPastGraceDeadline: state.hasHadGrace || now >= grace,
     hasNoTimeForRequests: isGraceShortened || isSignalled || now >= signal,
   }

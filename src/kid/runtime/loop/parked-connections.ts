@@ -42,9 +42,10 @@ export class ParkedConnections implements Parking {
   isPredraining = false
   /** Set by the parent's command `closing`. */
   isStopping = false
-  /** These four are set at each poll of the drain. */
+  /** These five are set at each poll of the drain. */
   isPastStallDeadline = false
   isPastLingerDeadline = false
+  isPastInputDeadline = false
   isPastGraceDeadline = false
   hasNoTimeForRequests = false
   /** Set by the scoreboard. */

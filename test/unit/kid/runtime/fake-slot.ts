@@ -16,6 +16,7 @@ export function createFakeSlot({ parking = {}, ...members }: SlotMembers = {}): 
     isOverfull: false,
     isPastStallDeadline: false,
     isPastLingerDeadline: false,
+    isPastInputDeadline: false,
     isPastGraceDeadline: false,
     hasNoTimeForRequests: false,
     maxKids: 1,

@@ -67,10 +67,10 @@ export class AppConnection extends SocketConnection {
   get #isForgotten(): boolean {
     const since = this.#unreadSince
     if (since === undefined || this.socket.isRead) return false
-    // A drain gives the app as long to read as it gives a slow client, and then still waits for
-    // pending work. A socket that the app has never written to may be a job in a queue.
+    // A socket that the app has never written to may be a job in a queue. For the others, a drain
+    // still waits for pending work, which may read the input.
     const wasOnlyWritten = this.#isPeerGone && this.socket.bytesWritten > 0
-    if (wasOnlyWritten && slotOf(this.kid)?.parking.isPastLingerDeadline) return true
+    if (wasOnlyWritten && slotOf(this.kid)?.parking.isPastInputDeadline) return true
     return performance.now() - since >= leakTimeoutMs
   }
 

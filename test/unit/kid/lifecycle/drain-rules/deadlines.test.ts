@@ -76,3 +76,12 @@ for (const [when, changes, waits] of progressRows) {
     t.equal(measureProgress(createDrain(changes)).hasNoTimeForRequests, !waits)
   })
 }
+
+test('measureProgress: only an app with shutdown code gets more time for unread input', async (t) => {
+  const isOverAt = (now: number, changes: Changes) =>
+    measureProgress({ ...createDrain({ ...stop, ...changes }), now }).isPastInputDeadline
+  t.strictSame(
+    [isOverAt(0, noCode), isOverAt(14_999, {}), isOverAt(15_000, {})],
+    [true, false, true],
+  )
+})
