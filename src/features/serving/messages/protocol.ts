@@ -15,10 +15,7 @@ export const appChannelLimits: ChannelOptions = { maxMessage: 16_777_216, maxWai
 /** The question type of store operations. */
 export const storeQuestionType = 'preforkd.store'
 
-/**
- * The message type with which a new parent repeats its kids' store operations to the old one.
- * Without data, it says that the new parent has a kid, which may use the store at any time.
- */
+/** The message type with which a new parent repeats its kids' store operations to the old one. */
 export const storeChangeType = 'preforkd.store.changed'
 
 /** One store operation. */

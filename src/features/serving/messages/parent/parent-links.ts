@@ -17,8 +17,6 @@ import type { Store } from './store.js'
 
 /** How long to wait for the other parent. Kids must keep serving if it hangs. */
 const replyTimeoutMs = 1_000
-/** The same for a request that only the new parent may answer. A kid waits 5 s. */
-const exclusiveTimeoutMs = 4_000
 
 interface LinkEvents {
   /** A kid of another parent has sent a broadcast. */
@@ -33,8 +31,6 @@ export class ParentLinks {
   readonly #store: Store
   readonly #events: LinkEvents
   readonly #links = new Map<'old' | 'new', Channel>()
-  /** Whether the new parent has started a kid. */
-  #hasNewKids = false
 
   constructor(store: Store, events: LinkEvents) {
     this.#store = store
@@ -46,10 +42,7 @@ export class ParentLinks {
     const link = new Channel(ends, appChannelLimits).unref()
     this.#links.set(parent, link)
     if (parent === 'old') this.#answerRequests(link, true)
-    else {
-      this.#hasNewKids = false
-      link.on(storeChangeType, (question) => this.#onStoreChange(question))
-    }
+    else link.on(storeChangeType, (question) => this.#onStoreChange(question))
     link.onDropped(this.#events.onDropped)
     link.relay = (frame) => {
       this.#events.onBroadcast(frame)
@@ -67,7 +60,6 @@ export class ParentLinks {
 
   /** Answers the store requests of a kid, from the newest parent's store. */
   serveStore(channel: Channel): void {
-    this.#links.get('old')?.send(storeChangeType)
     this.#answerRequests(channel, false)
   }
 
@@ -99,29 +91,21 @@ export class ParentLinks {
   }
 
   #onStoreChange(question: Data): void {
-    this.#hasNewKids = true
-    if (question === undefined) return
     // The answers that came before it are executed in microtasks too.
     queueMicrotask(() => attempt(() => this.#executeAndCopy(question)))
   }
 
   /** The local store executes each request too, in the order of the new parent's store. */
   #askNewParent(link: Channel, question: Data, execute: (question: Data) => Data): Promise<Data> {
-    // A new parent that hangs may resume, and give the same number or lock to one of its kids.
-    const isExclusive = question?.do === 'increment' || question?.do === 'compareAndSet'
-    const mustWait = () => isExclusive && this.#hasNewKids
-    const timeout = (mustWait() ? exclusiveTimeoutMs : replyTimeoutMs) * readTimeScale()
+    const timeout = replyTimeoutMs * readTimeScale()
     const onAnswer = (answer: Data) => {
       attempt(() => execute(question))
       return answer
     }
     const onError = (error: ChannelError) => {
-      if (error.code === 'CLOSED') return execute(question)
       if (error.code === 'REFUSED') throw error
-      const localResult = execute(question)
-      if (mustWait()) throw new Error('the new parent of an upgrade does not answer')
-      this.#events.onUnanswered()
-      return localResult
+      if (error.code !== 'CLOSED') this.#events.onUnanswered()
+      return execute(question)
     }
     return link.ask(storeQuestionType, question, { timeout }).then(onAnswer, onError)
   }

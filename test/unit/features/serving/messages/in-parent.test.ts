@@ -286,7 +286,7 @@ test('parent links: a counter repeats no number after the newest parent has died
   t.strictSame(numbers, [1, 2, 3, 4, 5, 6, 7, 8])
 })
 
-test('parent links: a counter fails if a new parent that has kids hangs, but a read does not', async (t) => {
+test('parent links: a counter goes on from the last number of the new kids if their parent hangs', async (t) => {
   useRealTimeScale(t)
   const clock = new FakeClock(t, { timersOnly: true })
   const old = setUp(t)
@@ -306,11 +306,9 @@ test('parent links: a counter fails if a new parent that has kids hangs, but a r
       store.increment('n').then(record, ({ message }) => record(message))
     },
   )
-  for (const [index, ms] of [1_000, 3_000].entries()) {
-    clock.advance(ms)
-    await pollUntil(() => outcomes.length > index)
-  }
-  t.strictSame(outcomes, [2, 'the new parent of an upgrade does not answer'])
+  clock.advance(1_000)
+  await pollUntil(() => outcomes.length === 2)
+  t.strictSame(outcomes, [2, 3])
 })
 
 test('parent links: store requests that wait for the new parent are not refused as too many', async (t) => {
