@@ -115,7 +115,7 @@ withServer(
   async (t, served) => {
     const response = fetchBody(served)
     const { msg, stack } = await served.logged(/has served GET/)
-    t.match(msg, /, in native code, and went on in .*app\.cjs:/)
+    t.match(msg, / in native code, and went on in .*app\.cjs:/)
     t.match((stack as string[])[0], /^\(in native code/)
     t.equal(await response, 'done')
   },
