@@ -23,7 +23,7 @@ const blockTimeoutMs = 60_000
 const skippedBlocks: readonly [beginning: RegExp, why: string][] = [
   // Sample output and file contents, not commands.
   [
-    /^(# configuration file|# HELP|kids cannot|killed kid|refused \d|overload begins|192\.0\.2\.|\{|preforkd: |kid \d|accepted =|terminationGrace|00 00)/,
+    /^(# configuration file|# HELP|kids cannot|killed kid|refused \d|overload begins|192\.0\.2\.|\{|preforkd: |kid \d|accepted =|terminationGrace|00 00|\(in native code)/,
     'this is printed',
   ],
   [

@@ -121,7 +121,7 @@ const own = {
   importModule: () => Promise.reject(new Error('no module')),
   wrapWithFeatures: async (handler) => handler,
   handle: fakeKid({ number: 0 }),
-  drain: { hasStarted: false },
+  drain: { hasStarted: false, shutdownSignal: { onFirstListener() {} } },
   startupInfo: {
     settings: {
       logLevel: 'error',
