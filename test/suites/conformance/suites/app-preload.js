@@ -121,6 +121,7 @@ const own = {
   importModule: () => Promise.reject(new Error('no module')),
   wrapWithFeatures: async (handler) => handler,
   handle: fakeKid({ number: 0 }),
+  handleDependencies: { signal: new AbortController().signal },
   drain: { hasStarted: false, shutdownSignal: { onFirstListener() {} } },
   startupInfo: {
     settings: {
