@@ -5,7 +5,14 @@ import { readPage } from './page.js'
 import type { StatusCollector } from './report/collector.js'
 import { apacheStatus, fpmJson, fpmStatus, fpmText } from './report/fpm-apache-status.js'
 import { metricsContentType, renderMetrics } from './report/metrics.js'
-import { redactKid, redactListener, redactReport } from './report/redact.js'
+import { pickFields } from './report/pick-fields.js'
+import {
+  publicConnectionFields,
+  publicKidFields,
+  publicListenerFields,
+  publicSampleFields,
+} from './report/public-fields.js'
+import { redactReport } from './report/redact.js'
 import {
   fetchKidClients,
   fetchKidDetails,
@@ -30,7 +37,9 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
         `${JSON.stringify(build(report, isTrusted))}\n`
       return { body: reports.cachedText(`${path} ${isTrusted}`, serializeReport) }
     }
-  const listKids = cachedRoute(({ kids }, full) => (full ? kids : kids.map(redactKid)))
+  const listKids = cachedRoute(({ kids }, full) =>
+    full ? kids : pickFields(kids, publicKidFields),
+  )
   const page = readPage()
   return {
     '/': () => page, // The status page.
@@ -48,16 +57,17 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
       await server.parent?.pingSilentKids()
       const kid = reports.currentReport().kids.find((each) => each.number === kidNumber)
       if (kid === undefined) throw kidNotFound(kidNumber)
-      return { body: isTrusted ? await fetchKidDetails(collector, kid) : redactKid(kid) }
+      return {
+        body: isTrusted ? await fetchKidDetails(collector, kid) : pickFields(kid, publicKidFields),
+      }
     },
     // The oldest connections.
-    '/connections': ({ isTrusted }) => ({
-      body: oldestConnections(server, reports.currentReport()).map(({ label, ...connection }) =>
-        isTrusted ? { ...connection, label } : connection,
-      ),
-    }),
+    '/connections': ({ isTrusted }) => {
+      const connections = oldestConnections(server, reports.currentReport())
+      return { body: isTrusted ? connections : pickFields(connections, publicConnectionFields) }
+    },
     '/listeners': cachedRoute(({ listeners }, full) =>
-      full ? listeners : listeners.map(redactListener),
+      full ? listeners : pickFields(listeners, publicListenerFields),
     ),
     '/requests': cachedRoute(({ requests }, full) => {
       if (!full) throw new HttpError(403, 'request paths are shown only with statusFull')
@@ -90,9 +100,10 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
     // Server-sent events. `?kind=kill,lost` selects some, and `?after=ID` replays recent ones.
     '/events': (request) => eventFeed.subscribe(request),
     // History per second for 10 minutes, or `?per=minute` for a day, with each minute's `peaks`.
-    '/samples': ({ query }) => ({
-      body: sampleHistory.samplesSince(Number(query.get('after')), query.get('per')),
-    }),
+    '/samples': ({ query, isTrusted }) => {
+      const samples = sampleHistory.samplesSince(Number(query.get('after')), query.get('per'))
+      return { body: isTrusted ? samples : pickFields(samples, publicSampleFields) }
+    },
     // Prometheus metrics.
     '/metrics': async ({ path, isTrusted }) => {
       const kidMetrics = await inputs.appMetrics()

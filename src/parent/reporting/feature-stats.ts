@@ -1,8 +1,8 @@
 /**
  * The figures that features add to a server's status, and how they hand them to the admin
  * interface. To add one, declare it here and return it from the feature's `StatusSource`. It then
- * appears in `/status` and in `preforkd status --json`, also for clients without `statusFull`
- * unless features/admin/report/redact.ts removes it.
+ * appears in `/status` and in `preforkd status --json`. Clients without `statusFull` see it only if
+ * features/admin/report/public-fields.ts lists it.
  *
  * All figures are optional, because each source returns only its own.
  */

@@ -8,6 +8,7 @@ import { ThrottledCounter } from '../../../parent/kids/throttled-counter.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import type { ClientCounts } from '../acceptor.js'
 import { type AdminRequest, HttpError, type StreamResponse } from '../route.js'
+import { pickFields } from './pick-fields.js'
 
 /** Events that are retained. None of them occurs per connection. */
 const lifecycleEventKinds = ['ready', 'spawn', 'idle', 'kill', 'gone', 'lost', 'stop'] as const
@@ -29,6 +30,25 @@ const retainedEventKinds: readonly string[] = [
  */
 const optInEventKinds = ['order', 'done', 'cut', 'skip', 'slowStart'] as const
 const allEventKinds: readonly string[] = [...retainedEventKinds, ...optInEventKinds]
+
+/** The fields that untrusted clients see beside `id`, `kind` and `at`. Any other is private. */
+const publicEventFields: Readonly<Record<string, Readonly<Record<string, true>>>> = {
+  spawn: { kid: true },
+  idle: { kid: true },
+  kill: { kid: true, reason: true },
+  gone: { kid: true, code: true, signal: true },
+  lost: { kid: true, lost: true, idle: true, unanswered: true },
+  reload: { generation: true, isRollback: true, isAfterUpgrade: true },
+  reloadFailed: { isCanceled: true, isAfterUpgrade: true },
+  upgrade: { state: true },
+  overload: { on: true },
+  shed: { listener: true, count: true },
+  order: { kid: true, seq: true, listener: true, count: true, isStanding: true, forQueue: true },
+  done: { kid: true, count: true },
+  cut: { kid: true, count: true },
+  skip: { kid: true, count: true },
+  slowStart: { kid: true },
+}
 
 const maxRetainedEvents = 512
 /**
@@ -198,17 +218,10 @@ function isRoutineEvent({ kind, payload }: FeedEvent): boolean {
   return kind === 'spawn' || kind === 'idle' || (kind === 'gone' && payload.code === 0)
 }
 
-const privateFields = ['pid', 'detail', 'label', 'stack', 'message']
-
-/**
- * An event's JSON data. Untrusted clients learn what happened, but not what the server or its
- * clients were doing.
- */
+/** An event's JSON data. */
 function eventData({ id, kind, payload }: FeedEvent, full: boolean): object {
   if (full) return { id, kind, ...payload }
-  const isPublic = ([name]: [string, unknown]) =>
-    name === 'reason' ? kind === 'kill' : !privateFields.includes(name)
-  return { id, kind, ...Object.fromEntries(Object.entries(payload).filter(isPublic)) }
+  return { id, kind, ...pickFields(payload, { at: true, ...publicEventFields[kind] }) }
 }
 
 /** The values of a query parameter that may be repeated or comma-separated. */

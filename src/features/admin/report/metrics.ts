@@ -13,7 +13,7 @@ export const metricsContentType = 'text/plain; version=0.0.4; charset=utf-8'
  * Prometheus detects an increase only in a series that it has seen before, so every reason starts
  * at 0.
  */
-const zeroKillsByReason: Readonly<Record<KillReason, 0>> = {
+export const zeroKillsByReason: Readonly<Record<KillReason, 0>> = {
   'accept timeout': 0,
   'ready timeout': 0,
   'connection timeout': 0,

@@ -1,78 +1,42 @@
-/**
- * Redacts reports for untrusted clients: they must not learn what the server and its clients do,
- * where it runs, or why things failed.
- */
+/** Builds the status for untrusted clients, from the fields that public-fields.ts lists. */
 
 import type { ReleaseStatus } from '../../../parent/loop/releases.js'
-import type {
-  DetailedRequestsReport,
-  RequestsReport,
-} from '../../../parent/reporting/feature-stats.js'
-import type { ListenerStatus } from '../../../parent/server/status.js'
 import { readTimeScale } from '../../../system/time-scale.js'
-import type { CrashReport } from './crashes.js'
 import { diagnoseProblems } from './findings.js'
 import { assessHealth } from './health.js'
+import { pickFields } from './pick-fields.js'
+import { type publicKidFields, publicServerFields } from './public-fields.js'
 import type { KidReport, ServerReport } from './report.js'
 
-type Redacted<Report, Field extends keyof Report> = Omit<Report, Field> &
-  Partial<Pick<Report, Field>>
+/** Makes the fields optional that are not public. */
+type Shown<Report, PublicName> = Partial<Report> & Pick<Report, PublicName & keyof Report>
 
 /** A kid's report, whether it is redacted or not. */
-export type ShownKid = Redacted<KidReport, 'pid' | 'label'>
+export type ShownKid = Shown<KidReport, keyof typeof publicKidFields>
 
 /** A server's report, whether it is redacted or not. */
 export interface ShownReport
-  extends Redacted<
+  extends Shown<
     Omit<ServerReport, 'kids' | 'release' | 'reloads'>,
-    'pid' | 'version' | 'node' | 'url' | 'projects'
+    keyof typeof publicServerFields | 'findings' | 'health'
   > {
   readonly kids: readonly ShownKid[]
   readonly release?: Partial<ReleaseStatus>
-  readonly reloads: readonly Redacted<ServerReport['reloads'][number], 'reason'>[]
+  readonly reloads: readonly Shown<
+    ServerReport['reloads'][number],
+    keyof typeof publicServerFields.reloads
+  >[]
 }
 
+/** The body of `/status` for an untrusted client. */
 export function redactReport(report: ServerReport): object {
-  const { pid: _, version: __, node: ___, url: ____, projects: _____, ...rest } = report
-  // Request paths may contain tokens.
-  const requests = report.requests && withoutPaths(report.requests)
-  const leak = report.leak && { at: report.leak.at, kid: report.leak.kid }
-  const findings = diagnoseProblems({ ...report, requests, leak, timeScale: readTimeScale() })
+  const shown = pickFields(report, publicServerFields)
+  // These texts quote their input, such as a failing path, so they get only the public fields.
+  const findings = diagnoseProblems({ ...shown, timeScale: readTimeScale() })
   return {
-    ...rest,
-    slowStart: undefined,
-    upgrade: report.upgrade && { ...report.upgrade, reason: undefined },
-    predrain: report.predrain && { ...report.predrain, awaits: undefined },
-    leak,
-    requests,
-    release: report.release && withoutDirectories(report.release),
+    ...shown,
+    release: report.release && { ...shown.release, next: report.release.next && 'another release' },
     findings,
-    health: assessHealth({ ...report, findings }),
-    crashes: withoutMessage(report.crashes),
-    reloads: report.reloads.map(({ reason: _, ...record }) => record),
-    kids: report.kids.map(redactKid),
-    listeners: report.listeners.map(redactListener),
+    health: assessHealth({ ...shown, findings }),
   }
-}
-
-function withoutDirectories({ current: _, previous: __, next, ...flags }: ReleaseStatus): object {
-  return { ...flags, next: next && 'another release' }
-}
-
-function withoutMessage({ count, last }: CrashReport): CrashReport {
-  // Omit `last.how`: it may quote a spawn error, which includes a path.
-  return { count, last: last && { at: last.at, kid: last.kid } }
-}
-
-function withoutPaths({ failed: _, slow: __, ...figures }: DetailedRequestsReport): RequestsReport {
-  return figures
-}
-
-export function redactKid({ pid: _, label: __, ...kid }: KidReport): object {
-  return kid
-}
-
-export function redactListener({ address: _, name, ...listener }: ListenerStatus): object {
-  // The name is dropped too, because an unnamed listener is named after its address.
-  return listener
 }

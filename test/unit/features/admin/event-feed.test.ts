@@ -103,6 +103,17 @@ test('EventFeed: an untrusted subscriber gets no details except the reason for a
   )
 })
 
+test('EventFeed: an unknown field is hidden from an untrusted subscriber', async (t) => {
+  const { server, collector } = createCollector(t)
+  const { events } = subscribe(collector.eventFeed, '', { isTrusted: false })
+  server.emit('gone', { kid: 1, code: null, signal: 'SIGKILL', unknown: 'secret' })
+  server.emit('ready', { unknown: 'secret' })
+  t.strictSame(
+    events.map(({ id: _, at: __, ...event }) => event),
+    [{ kind: 'gone', kid: 1, code: null, signal: 'SIGKILL' }, { kind: 'ready' }],
+  )
+})
+
 test('EventFeed: sends heartbeats, drops slow subscribers, and flushes the shed count on close', async (t) => {
   const { clock, server, collector } = createCollector(t)
   const { eventFeed } = collector
