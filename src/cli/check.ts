@@ -118,7 +118,7 @@ function createTempDirectory(): string {
  * The option overrides that keep the check away from the real server. Sockets go into `directory`.
  */
 function buildCheckOverrides(options: Options, directory: string): PreforkerOptions {
-  const { listen, serves, given, readyTimeout } = options
+  const { listen, serves, policies, readyTimeout } = options
   const clearedOptions = [
     ...hookNames,
     ...optionNames.filter((name) => getOptionDefinition(name).isIgnoredByCheck),
@@ -142,7 +142,7 @@ function buildCheckOverrides(options: Options, directory: string): PreforkerOpti
     retryStart: undefined,
     retryDelay: undefined,
     readyTimeout:
-      serves.kind === 'app' && !given.includes('readyTimeout') ? appReadyTimeout : readyTimeout,
+      serves.kind === 'app' && !policies.limitsStartTime ? appReadyTimeout : readyTimeout,
     // These two depend on the listeners, and were already validated against the configured ones.
     shedAfter: undefined,
     overloadReply: undefined,

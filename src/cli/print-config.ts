@@ -13,7 +13,8 @@ import {
   type PreforkerOptions,
   textOptionNames,
 } from '../options/registry.js'
-import { poolSizeOptions, singleModeOptions } from '../options/single-copy.js'
+import { findDecidingOption } from '../options/set-options.js'
+import { singleModeOptions } from '../options/single-copy.js'
 import type { Configuration } from './configuration.js'
 
 export function formatConfiguration({
@@ -37,16 +38,6 @@ export function formatConfiguration({
   const heading =
     file === undefined ? 'no configuration file was read' : `configuration file: ${file}`
   return `# ${heading}\n${alignColumns(lines).join('\n')}\n`
-}
-
-/**
- * The option that determined the value of `name`. In a fixed pool, `kids` determines all pool
- * sizes, and `single` determines `kids`.
- */
-function findDecidingOption(name: OptionName, { isSingle, given }: Options): OptionName {
-  const isPoolSize = poolSizeOptions.includes(name)
-  if (isSingle && (isPoolSize || name in singleModeOptions)) return 'single'
-  return isPoolSize && given.includes('kids') ? 'kids' : name
 }
 
 function formatValue(name: OptionName, givenOptions: PreforkerOptions, options: Options): string {

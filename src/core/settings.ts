@@ -2,13 +2,16 @@
  * The subset of the options that the core uses. The parent builds it at startup and on each reload.
  */
 
+import type { Policies } from '../options/policies.js'
 import type { OptionNamesReadBy, Options } from '../options/registry.js'
 
 /** An option that is off, 'never' or unlimited has the value `Infinity` here. */
 type OffAsInfinity<Value> = Exclude<Value, undefined | 'never'>
 
-/** The options that the core reads, plus derived values. Durations are in milliseconds. */
-export type CoreSettings = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<Options[Name]> } & {
+type CoreOptions = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<Options[Name]> }
+
+/** The options that the core reads, the policies and derived values. Durations are in milliseconds. */
+export interface CoreSettings extends CoreOptions, Policies {
   /**
    * Whether a kid that misses `readyTimeout` is sent `leave` before SIGKILL, so that its app
    * can clean up.
@@ -25,10 +28,6 @@ export type CoreSettings = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<
   minKids: number
   /** Whether the kids record how busy they are, which only preforkd's own do. */
   measuresLoad: boolean
-  /** Whether a lack of idle kids is not enough for the pool to grow: see pool/load.ts. */
-  growsWithLoad: boolean
-  /** The same for kids with one slot: see pool/slot-load.ts. */
-  stopsAtFullCores: boolean
   /**
    * Whether the kid runtime enforces `connectionTimeout`, instead of the parent killing the kid.
    */
@@ -60,26 +59,10 @@ export type CoreSettings = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<
   runsPrograms: boolean
   /** Whether a failed first start is retried without limit. */
   retriesStart: boolean
-  /** Whether the user set retryStart. If not, a bot is retried too: see portless-apps.ts. */
-  hasExplicitRetryStart: boolean
   /** False with `listen: 'off'`. */
   hasClients: boolean
   /** Whether the only kids are those of scheduled runs: see scheduled-runs.ts. */
   isScheduled: boolean
-  /**
-   * Whether the user set acceptTimeout and hangTimeout. If not, their effect depends on the kid's
-   * slots: see timeouts.ts.
-   */
-  hasExplicitAcceptTimeout: boolean
-  hasExplicitHangTimeout: boolean
-  /** Whether the user set drainGrace. If not, idle connections get less time during a stop. */
-  hasExplicitDrainGrace: boolean
-  /** Whether the user set leaveTimeout. If not, recycling gives a job no deadline: last-job.ts. */
-  hasExplicitLeaveTimeout: boolean
-  /** Whether the user set pick. If not, kids take turns at new sticky sessions. */
-  hasExplicitPickOption: boolean
-  /** Whether the user set shedAfter, even to off. If not, an outage sheds: see outage.ts. */
-  hasExplicitShedAfter: boolean
   /** The minimum time between two spawns. */
   minSpawnIntervalMs: number
   /** The factor on the thresholds for a slow machine: see system/time-scale.ts. */

@@ -29,8 +29,8 @@ export interface OptionDefinition {
   /** What applies to `app` if the option is not set, where no value says that. */
   readonly appDefaultDescription?: string
   /**
-   * What the unset option means, for the help and the manual. Required if code treats an explicit
-   * value differently (`Options.given`), unless `defaultDescription` says it all.
+   * What the unset option means, for the help and the manual. Required if a policy depends on
+   * whether it is set (resolve-policies.ts), unless `defaultDescription` says it all.
    */
   readonly autoDescription?: string
   /** The option's help text, in one sentence. */

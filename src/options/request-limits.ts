@@ -15,11 +15,11 @@ export const requestLimits = {
  */
 export const minRequestBytesPerSecond = 500
 
+export type RequestTimeoutName = keyof typeof requestLimits
+
 /** The part of a kid's settings that holds these timeouts. */
-type RequestTimeoutSettings = {
-  readonly [Name in keyof typeof requestLimits]: number | undefined
-} & {
-  readonly given: readonly string[]
+type RequestTimeoutSettings = { readonly [Name in RequestTimeoutName]: number | undefined } & {
+  readonly policies: { readonly overriddenTimeouts: readonly RequestTimeoutName[] }
 }
 
 /**
@@ -28,13 +28,14 @@ type RequestTimeoutSettings = {
  */
 export function explicitTimeoutMs(
   limits: RequestTimeoutSettings,
-  name: keyof typeof requestLimits,
+  name: RequestTimeoutName,
 ): number | undefined {
-  return limits.given.includes(name) ? (limits[name] ?? Number.POSITIVE_INFINITY) : undefined
+  if (!limits.policies.overriddenTimeouts.includes(name)) return undefined
+  return limits[name] ?? Number.POSITIVE_INFINITY
 }
 
 interface DrainGraceSettings {
-  readonly given: readonly string[]
+  readonly policies: { readonly waitsFullDrainGrace: boolean }
   readonly drainGrace?: number | undefined
   readonly stopTimeout: number
 }
@@ -43,7 +44,7 @@ interface DrainGraceSettings {
  * The `drainGrace` that is in effect. Undefined means `off` only if the user has set it: the parent
  * does not know that a TCP handler serves HTTP, and it sends no default for an app.
  */
-export function drainGraceMs({ given, drainGrace, stopTimeout }: DrainGraceSettings): number {
-  if (given.includes('drainGrace')) return drainGrace ?? 0
+export function drainGraceMs({ policies, drainGrace, stopTimeout }: DrainGraceSettings): number {
+  if (policies.waitsFullDrainGrace) return drainGrace ?? 0
   return drainGrace ?? Math.min(requestLimits.keepAliveTimeout, stopTimeout / 2)
 }

@@ -38,15 +38,15 @@ export function withDaemonLogs(
   env: NodeJS.ProcessEnv,
   stateName: string,
 ): Options {
-  const { logFile = '-', accessLog, given } = options
+  const { logFile = '-', accessLog, policies } = options
   const result = { ...options }
   if (logFile === '-') {
     result.logFile = defaultLogFile(env, stateName)
-    if (!given.includes('logMaxSize')) result.logMaxSize = defaultMaxLogBytes
+    if (policies.rotatesDaemonLog) result.logMaxSize = defaultMaxLogBytes
   }
   if (accessLog === '-') {
     result.accessLog = defaultLogFile(env, `${stateName}.access`)
-    if (!given.includes('accessLogMaxSize')) result.accessLogMaxSize = defaultMaxLogBytes
+    if (policies.rotatesDaemonAccessLog) result.accessLogMaxSize = defaultMaxLogBytes
   }
   return Object.freeze(result)
 }

@@ -124,7 +124,7 @@ function checkUnansweredPing(step: Step, kid: Kid): void {
   const blockedMs = step.now - ping.timeoutStartedAt
   // A process without listeners keeps no client waiting, and may be meant for CPU-bound work.
   const mayHang =
-    timeouts.mayExceedHangTimeout || (!canServe(kid) && !step.state.settings.hasExplicitHangTimeout)
+    timeouts.mayExceedHangTimeout || (!canServe(kid) && !step.state.settings.killsAnyHungKid)
   if (blockedMs >= timeouts.hangTimeoutMs && !mayHang) {
     const leader = primaryOrSelf(step.state, kid)
     if (leader?.unit !== undefined) replaceClusterUnit(step, leader, `kid ${kid.number} is blocked`)

@@ -81,7 +81,7 @@ function limitKidsInDrainGrace(step: Step): void {
  */
 function isDrainGraceShortened({ phase, shutdown, settings }: State): boolean {
   const isAwaited = (phase === 'leaving' && !shutdown.isOnlyHandover) || replacesInPlace(settings)
-  return isAwaited && !settings.hasExplicitDrainGrace
+  return isAwaited && !settings.waitsFullDrainGrace
 }
 
 function closeParkedAfterGrace(step: Step): void {

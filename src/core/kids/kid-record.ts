@@ -71,7 +71,7 @@ export interface ActiveConnectionBatch {
 export interface LastJob {
   readonly since: number
   /** As they were when the wait began. A reload that changes them gives its own deadline. */
-  readonly timeouts: Pick<CoreSettings, 'leaveTimeout' | 'hasExplicitLeaveTimeout'>
+  readonly timeouts: Pick<CoreSettings, 'leaveTimeout' | 'limitsLastJob'>
   /** Whether the kid was sent `expire`, and whether it was reported as overdue. */
   isExpired: boolean
   isReported: boolean

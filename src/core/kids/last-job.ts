@@ -95,7 +95,7 @@ function hasJob({ held, waiting, queued, order }: Kid): boolean {
 
 function superviseLastJob(step: Step, kid: Kid, job: LastJob): void {
   const { now, effects } = step
-  const { hasExplicitLeaveTimeout, leaveTimeout } = job.timeouts
+  const { limitsLastJob, leaveTimeout } = job.timeouts
   const isExpired = kid.replaceReason === 'maxAge'
   const isFree = !hasJob(kid)
   if (
@@ -106,10 +106,7 @@ function superviseLastJob(step: Step, kid: Kid, job: LastJob): void {
     return
   }
   // The drain aborts `kid.signal`, which `maxConnections` alone puts off for half of the time.
-  if (
-    hasExplicitLeaveTimeout &&
-    (isExpired || isDueOrScheduleTurn(step, job.since + leaveTimeout / 2))
-  ) {
+  if (limitsLastJob && (isExpired || isDueOrScheduleTurn(step, job.since + leaveTimeout / 2))) {
     drainKid(step, kid, kid.replaceReason)
     if (!isExpired) markDraining(step, kid, leaveTimeout / 2, 'stop timeout')
     return

@@ -2,8 +2,6 @@
 
 import type { CoreSettings } from '../settings.js'
 
-const never = Number.POSITIVE_INFINITY
-
 /** A kid's timeouts. Like its handler, they are not changed by a later reload. */
 export interface KidTimeouts {
   /** Time to answer an order before other kids are ordered for the same connections. */
@@ -36,16 +34,9 @@ export function kidTimeouts(
   slots: number,
   supportsPing: boolean,
 ): KidTimeouts {
-  const {
-    lateAfter,
-    hasExplicitAcceptTimeout,
-    acceptTimeout,
-    hasExplicitHangTimeout,
-    hangTimeout,
-  } = settings
+  const { lateAfter, acceptTimeout, hangTimeout, killsBlockedKids, killsAnyHungKid } = settings
   const servesSeveral = slots > 1 && !settings.isSequential
-  // With `lateAfter: 'never'`, every client waits for this kid's answer.
-  const mayBlock = !hasExplicitAcceptTimeout && lateAfter !== never
+  const mayBlock = !killsBlockedKids
   // Without pings, a blocked kid cannot be distinguished from a broken one.
   const isUnknown = mayBlock && servesSeveral && !supportsPing
   // With one slot, the parent ends the connection by killing the kid.
@@ -56,6 +47,6 @@ export function kidTimeouts(
     mayMissOrderTimeout: mayBlock && supportsPing,
     connectionTimeoutMs: settings.connectionTimeout + (kidEnds ? connectionGraceMs : 0),
     hangTimeoutMs: hangTimeout,
-    mayExceedHangTimeout: !hasExplicitHangTimeout && (!servesSeveral || settings.runsPrograms),
+    mayExceedHangTimeout: !killsAnyHungKid && (!servesSeveral || settings.runsPrograms),
   }
 }

@@ -41,7 +41,7 @@ export function shedDuringOutage(step: Step, unservedCounts: readonly number[]):
     state.outage = { since: now, hasFailedStart: false }
     shortenBackoffForOutage(step)
   }
-  if (!state.outage.hasFailedStart || state.settings.hasExplicitShedAfter) return false
+  if (!state.outage.hasFailedStart || !state.settings.shedsInOutage) return false
   if (state.isUpgrading || isRolloutAdvancing(state.rollout)) return false
   if (!isDueOrScheduleTurn(step, state.outage.since + maxOutageWaitMs)) return false
   for (const [listener, unservedCount] of unservedCounts.entries()) {

@@ -97,7 +97,7 @@ function tierOf(kid: Kid, now: number): Tier {
 
 /** Sorts the kid that should be ordered first to the front. */
 function compareKidPriority(a: Kid, b: Kid, listener: ListenerState, state: State): number {
-  const { pick, hasExplicitPickOption } = state.settings
+  const { pick, spreadsSessions } = state.settings
   // This runs for each idle kid and each connection, so the rare criteria are skipped early.
   return (
     (state.rollout && canaryOrderPriority(state, a) - canaryOrderPriority(state, b)) ||
@@ -108,7 +108,7 @@ function compareKidPriority(a: Kid, b: Kid, listener: ListenerState, state: Stat
         Number(hasSuspiciousEmptyAnswers(a, listener))) ||
     (a.replaceReason !== b.replaceReason &&
       Number(isNearConnectionLimit(b)) - Number(isNearConnectionLimit(a))) ||
-    (hasExplicitPickOption ? 0 : compareLastSessionTime(a, b)) ||
+    (spreadsSessions ? compareLastSessionTime(a, b) : 0) ||
     (pick === 'warm' ? b.lastUsedAt - a.lastUsedAt : a.lastUsedAt - b.lastUsedAt)
   )
 }

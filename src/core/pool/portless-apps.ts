@@ -20,8 +20,7 @@ export function recordExitInFirstStart({ state, now }: Step, kid: Kid, ending: K
     settings.appsCallListen &&
     !Number.isFinite(settings.readyTimeout) &&
     !listeners.some(({ open }) => open)
-  const forbidsRetries = settings.hasExplicitRetryStart && !settings.retriesStart
-  if (!mayHaveNoPort || forbidsRetries || settings.autoRestart === 'off') return
+  if (!mayHaveNoPort || !settings.retriesPortlessApp || settings.autoRestart === 'off') return
   if (now - kid.spawnedAt < minPortlessRunMs * settings.timeScale) return
   pool.hasRunWithoutPort = true
   pool.failedAttempts = 0

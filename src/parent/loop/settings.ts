@@ -8,7 +8,6 @@ import {
   pickOptionsForConsumer,
 } from '../../options/registry.js'
 import { kidTraitsOf, usesBuiltinKid } from '../../options/serve-target.js'
-import { hasNoSlotLimit } from '../../protocol/kid-settings.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import { kidEnforcesConnectionTimeout, scaledLateAfter } from '../kids/spawn/kid-settings.js'
 
@@ -30,15 +29,14 @@ export function buildCoreSettings(
     ...(Object.fromEntries(coreEntries) as {
       [Name in OptionNamesReadBy<'core'>]: CoreSettings[Name]
     }),
-    readyTimeout: hasReadyTimeout(options) ? options.readyTimeout : never,
+    ...options.policies,
+    readyTimeout: options.policies.limitsStartTime ? options.readyTimeout : never,
     lateAfter: scaledLateAfter(options, timeScale) ?? never,
     drainsOnReadyTimeout: isApp,
     appsCallListen: options.listen.length === 0,
     isBacklogLengthKnown: listeners.map(({ depthKnown }) => depthKnown),
     minKids: options.fixed ? options.maxKids : 0,
     measuresLoad: !options.fixed && usesBuiltinKid(options.serves),
-    growsWithLoad: hasNoSlotLimit(options) && !options.given.includes('minSpare'),
-    stopsAtFullCores: stopsAtFullCores(options),
     maxConnections: options.maxConnections === 0 ? never : options.maxConnections,
     kidEnforcesConnectionTimeout: kidEnforcesConnectionTimeout(options),
     isSequential: options.blocking === 'on',
@@ -53,26 +51,7 @@ export function buildCoreSettings(
     retriesStart: options.retryStart === 'on',
     hasClients: hasClients(options),
     isScheduled: options.schedule !== undefined,
-    hasExplicitAcceptTimeout: options.given.includes('acceptTimeout'),
-    hasExplicitHangTimeout: options.given.includes('hangTimeout'),
-    hasExplicitDrainGrace: options.given.includes('drainGrace'),
-    hasExplicitLeaveTimeout: options.given.includes('leaveTimeout'),
-    hasExplicitPickOption: options.given.includes('pick'),
-    hasExplicitRetryStart: options.given.includes('retryStart'),
-    hasExplicitShedAfter: options.given.includes('shedAfter'),
     minSpawnIntervalMs: options.warmupDelay ?? 0,
     timeScale,
   }
-}
-
-/** Where clients may be shed, a smaller pool would cost them more than time. */
-function stopsAtFullCores({ serves, slots, fixed, overload, shedAfter, given }: Options): boolean {
-  const mayShed = overload === 'abrupt' || shedAfter !== undefined
-  const isAutomatic = !fixed && !given.includes('minSpare')
-  return serves.kind === 'handler' && slots === 1 && isAutomatic && !mayShed
-}
-
-/** An app may have a lot to do before it listens, and a paused kid waits for a person. */
-export function hasReadyTimeout({ serves, inspectBrk, given }: Options): boolean {
-  return given.includes('readyTimeout') || (serves.kind !== 'app' && inspectBrk === undefined)
 }

@@ -51,7 +51,7 @@ export class Reporter {
   }
 
   /** Writes a line of a kid's output. It takes the current options, which a reload may change. */
-  writeOutput(kid: number, line: OutputLine, { name, log, given }: Options): void {
+  writeOutput(kid: number, line: OutputLine, { name, log, policies }: Options): void {
     if (line.bytes !== undefined && this.log.writeRaw !== undefined) {
       this.log.writeRaw(line.stream, line.bytes)
       return
@@ -62,7 +62,7 @@ export class Reporter {
     // A user's logger needs only the levels from debug to error.
     if (typeof this.#outputLogger[level] === 'function') this.#outputLogger[level](fields, text)
     else this.#outputLogger[level === 'trace' ? 'debug' : 'error'](fields, text)
-    if ((level === 'debug' || level === 'trace') && isOwnLog && !given.includes('logLevel'))
+    if ((level === 'debug' || level === 'trace') && isOwnLog && policies.reportsHiddenRecords)
       this.#reportIfHidden(kid, level)
   }
 

@@ -6,7 +6,7 @@ import type { ParentView } from '../loop/parent-view.js'
 
 const minSuggestedSlots = 100
 
-type SlotOptions = Pick<Options, 'serves' | 'blocking' | 'given'>
+type SlotOptions = Pick<Options, 'serves' | 'blocking' | 'policies'>
 
 export interface PoolOccupancy {
   /** The kids whose slot is taken. */
@@ -20,10 +20,10 @@ export interface PoolOccupancy {
  * chosen the limit, a blocking handler cannot use more, or clients wait for a kid to start. Pure.
  */
 export function suggestSlots(
-  { serves, blocking, given }: SlotOptions,
+  { serves, blocking, policies }: SlotOptions,
   { busyKids, clients }: PoolOccupancy,
 ): number | undefined {
-  const hasDefaultSlot = serves.kind === 'handler' && blocking !== 'on' && !given.includes('slots')
+  const hasDefaultSlot = serves.kind === 'handler' && blocking !== 'on' && policies.suggestsSlots
   if (!hasDefaultSlot || busyKids === 0) return undefined
   const neededSlots = Math.max(minSuggestedSlots, clients / busyKids)
   return Math.min(maxSlots, 10 ** Math.ceil(Math.log10(neededSlots)))
@@ -48,7 +48,7 @@ export function createSlotsHint(
   options: SlotOptions & Pick<Options, 'maxKids' | 'slots'>,
   parent: ParentView | undefined,
 ): string | undefined {
-  if (options.serves.kind === 'program' && options.slots > 1 && !options.given.includes('slots')) {
+  if (options.serves.kind === 'program' && options.slots > 1 && options.policies.suggestsSlots) {
     // Either option alone resets the other's default, so a higher `maxKids` may run fewer programs.
     const { maxKids, slots } = options
     return `by default, a kid runs ${slots} programs at a time: to run more, set both kids and slots, as in --kids ${maxKids} --slots ${4 * slots}`

@@ -2,6 +2,7 @@
 
 import type { KidNumber } from '../../core/id-types.js'
 import type { Options } from '../../options/registry.js'
+import { isOptionInUse } from '../../options/set-options.js'
 import { hasFacility, isHiddenInProc, type KernelFacility } from '../../system/facilities.js'
 import { hasSharedMemory } from '../../system/files/shared-memory.js'
 import type { Parent } from '../loop/parent.js'
@@ -144,14 +145,6 @@ export function explainUnmetRequirements(
 ): string | undefined {
   const causes = requirements.filter((each) => !isMet(each)).map((each) => degradations[each].cause)
   return causes.length === 0 ? undefined : causes.join(', and ')
-}
-
-function isOptionInUse(options: Options, name: string): boolean {
-  // The filter is on by default, but only kids with a `user` get it.
-  if (name === 'seccomp') return options.user !== undefined && options.seccomp === 'on'
-  const value: unknown = Reflect.get(options, name)
-  const isOn = value !== undefined && value !== 'off' && value !== false
-  return isOn && (options.given as readonly string[]).includes(name)
 }
 
 /** Logs the warnings when the first kid of a generation is up, and each warning only once. */

@@ -602,7 +602,7 @@ function describeServingRelease(parent: Parent | undefined, isBroken = false): s
     if (!isSameCode) return `the old release, ${nextDirectory}, is being started again`
     if (!settings.hasClients) return 'no kid is serving: the parent keeps retrying'
     const limit =
-      settings.takesOrders && !settings.hasExplicitShedAfter
+      settings.takesOrders && settings.shedsInOutage
         ? `, and resets their connections after ${maxOutageWaitMs / 1_000} s without a kid`
         : ''
     return `no kid is serving, and clients are waiting: the parent keeps retrying${limit}`

@@ -13,7 +13,6 @@ import type { Options } from '../../options/registry.js'
 import { singleFlagHint } from '../../options/single-copy.js'
 import { startFailurePrefix } from '../../protocol/kid-settings.js'
 import type { OutputSummary } from '../kids/kid-output.js'
-import { hasReadyTimeout } from '../loop/settings.js'
 import { describeExit, type ExitedKid } from '../reporting/log-lines.js'
 
 /** A kid that has exited, with its output. The last lines may not have been read yet. */
@@ -214,7 +213,7 @@ function describeReadyTimeout(options: Options, wasAnyUp: boolean, portWait?: st
   const step = portWait ?? `${describePendingStartupStep(options)}, or is still busy${hint}`
   const reason = serves.kind === 'app' ? `${serves.path} ${step}` : 'its setup may never finish'
   // Without a timeout of its own, only a queued change can have ended the wait.
-  if (!hasReadyTimeout(options))
+  if (!options.policies.limitsStartTime)
     return `was still starting when another reload, a rollback or an upgrade displaced it; ${reason}`
   return `did not start within readyTimeout (${readyTimeout} ms); ${reason}`
 }

@@ -1,11 +1,9 @@
 /**
  * Warns about habits from node:net and node:cluster that have no effect on a Preforker. These are
- * process warnings, because tests often silence the log. Also explains a misused `reload()`.
+ * process warnings, because tests often silence the log.
  */
 
 import type { EventEmitter } from 'node:events'
-import { servingOptionNames } from '../../options/contradictions.js'
-import type { Options, PreforkerConfig } from '../../options/registry.js'
 
 const adviceByEvent: ReadonlyMap<string | symbol, string> = new Map([
   [
@@ -43,18 +41,4 @@ export function warnAboutStopArgument(argument: unknown): void {
     process.emitWarning(
       'stop() takes only { graceful: false }: to limit a graceful stop, set stopTimeout',
     )
-}
-
-/** The hint for a `reload({ handler })` whose error names an option that it has thereby dropped. */
-export function describeOmittedOptions(
-  message: string,
-  { given }: Options,
-  config: PreforkerConfig,
-): string {
-  const words = message
-    .split(/\W+/)
-    .filter((word) => !servingOptionNames.some((name) => name === word))
-  const omitted = given.filter((name) => config[name] === undefined && words.includes(name))
-  if (omitted.length === 0) return ''
-  return `; a reload() that names what to serve replaces all options, so pass ${omitted.join(' and ')} too`
 }

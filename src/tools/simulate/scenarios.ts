@@ -12,7 +12,6 @@ import { flagName } from '../../options/option-text.js'
 import { parseOptions } from '../../options/parse.js'
 import type { PreforkerOptions } from '../../options/registry.js'
 import { buildCoreSettings } from '../../parent/loop/settings.js'
-import { hasNoSlotLimit } from '../../protocol/kid-settings.js'
 import { parseInteger } from '../herd/lab/lab-options.js'
 import {
   type ReadConfiguration,
@@ -113,7 +112,7 @@ export async function buildScenario(
   }
   return {
     settings,
-    isUnbounded: hasNoSlotLimit(options),
+    isUnbounded: options.policies.hasNoSlotLimit,
     load,
     cores,
     backlog,

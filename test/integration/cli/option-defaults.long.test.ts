@@ -30,11 +30,12 @@ const servers = [
 
 test('every option: its documented default gives the same settings as no value', async (t) => {
   const cwd = t.testdir()
-  const settingsOf = (options: Options) => [
-    { ...options, given: options.given.filter((name) => /^auto:/.test(describeDefault(name))) },
-    buildCoreSettings(options, []),
-    options.isSingle,
-  ]
+  const settingsOf = (parsed: Options) => {
+    const given = parsed.given.filter((name) => /^auto:/.test(describeDefault(name)))
+    // `lateAfter` differs only by the tests' time scale.
+    const options = { ...parsed, given, policies: { ...parsed.policies, scalesLateAfter: true } }
+    return [options, buildCoreSettings(options, [])]
+  }
   for (const server of servers) {
     const expected = settingsOf(await readOptions(server, cwd))
     const differences = []
@@ -55,7 +56,9 @@ test('every option: if the source asks whether it is set, its default is auto', 
     .filter((name) => name.endsWith('.ts'))
     .map((name) => readFileSync(join(source, name), 'utf8'))
     .join('\n')
-  const checks = code.matchAll(/(?:given\.includes\(|(?:hasOwn|explicitTimeoutMs)\(\w+, )'(\w+)'/g)
+  const checks = code.matchAll(
+    /(?:(?:given\.includes|isSet)\(|(?:hasOwn|explicitTimeoutMs)\(\w+, )'(\w+)'/g,
+  )
   const names = [...new Set([...checks].map(([, name = '']) => name))].filter(isOption)
   t.ok(names.length > 15)
   t.strictSame(

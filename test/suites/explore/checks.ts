@@ -81,14 +81,8 @@ const oneTurnMs = 10
  * How long a kid may take to answer. With several slots it gets longer, because a kill would hit
  * its other clients.
  */
-function answerTimeoutMs({
-  slots,
-  hasExplicitAcceptTimeout,
-  lateAfter,
-  acceptTimeout,
-  hangTimeout,
-}: CoreSettings) {
-  const isPatient = slots > 1 && !hasExplicitAcceptTimeout && lateAfter < never
+function answerTimeoutMs({ slots, killsBlockedKids, acceptTimeout, hangTimeout }: CoreSettings) {
+  const isPatient = slots > 1 && !killsBlockedKids
   return isPatient ? hangTimeout : acceptTimeout
 }
 
@@ -376,7 +370,7 @@ export class Checks {
         now - oldestSince >= settings.connectionTimeout ||
         (isHeldUp && now - process.previousTurnAt > 10),
       hangs:
-        (servesSeveral || settings.hasExplicitHangTimeout) &&
+        (servesSeveral || settings.killsAnyHungKid) &&
         now - process.previousTurnAt >= settings.hangTimeout / 2,
       'stop timeout': kid.connections.size > 0 || isHeldUp,
       'quick stop': true,

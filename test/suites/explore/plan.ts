@@ -91,6 +91,6 @@ export function randomSettings(seed: number): CoreSettings {
     stopTimeout: random.pick([30_000, 5_000]),
     ...(random.chance(30) && { acceptTimeout: 1_000 }),
     ...(random.chance(30) && { hangTimeout: 4_000 }),
-    hasExplicitLeaveTimeout: random.chance(20),
+    limitsLastJob: random.chance(20),
   })
 }

@@ -106,7 +106,7 @@ for (const [title, settings, firstRunSeconds, expectedRuns] of [
   ['an app with a port is given up', { ...bot, ...noTimeout, isBacklogLengthKnown: [true] }, 10, 3],
   [
     'a bot is given up if retryStart is set to off',
-    { ...bot, ...noTimeout, hasExplicitRetryStart: true },
+    { ...bot, ...noTimeout, retriesPortlessApp: false },
     10,
     3,
   ],

@@ -83,7 +83,7 @@ export function keepAliveViolations(
  */
 function isGraceShort({ phase, shutdown, settings }: State): boolean {
   const isStopping = phase === 'leaving' && !shutdown.handedOver
-  return (isStopping || settings.reloadStep === 0) && !settings.hasExplicitDrainGrace
+  return (isStopping || settings.reloadStep === 0) && !settings.waitsFullDrainGrace
 }
 
 /** Whether a kid is draining, and has nothing left but idle parked connections. */

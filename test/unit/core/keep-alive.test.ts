@@ -218,7 +218,7 @@ testScripts({
       kid1 sends waiting count=1; kid2 sends waiting count=1; runFor 1000ms`,
   ],
   'drain grace: the maxKids limit also applies in a stop with an explicit drainGrace': [
-    { startKids: 3, maxKids: 3, pick: 'fair', hasExplicitDrainGrace: true },
+    { startKids: 3, maxKids: 3, pick: 'fair', waitsFullDrainGrace: true },
     `
       kid1 acceptsAndParksNewClient seq=1; kid2 acceptsAndParksNewClient seq=2;
       kid3 acceptsAndParksNewClient seq=3; resize by=-1: resized maxKids=2;
@@ -327,7 +327,7 @@ testScripts({
 
 testScripts({
   'stop: idle connections get the whole drainGrace if the user has set it': [
-    { startKids: 1, maxKids: 1, hasExplicitDrainGrace: true },
+    { startKids: 1, maxKids: 1, waitsFullDrainGrace: true },
     `
       kid1 sends adopted count=1; gracefulStop: unwatch listener0;
       turn: send leave to kid1, close listener0; runFor 5000ms`,

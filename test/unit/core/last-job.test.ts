@@ -49,7 +49,7 @@ testScripts({
       kid1 accepts 1: leaving kid1 reason="maxConnections", send leave to kid1`,
   ],
   'maxConnections: with leaveTimeout, the job has that long, and is signalled after half of it': [
-    { ...freshKid, leaveTimeout: 10_000, hasExplicitLeaveTimeout: true },
+    { ...freshKid, leaveTimeout: 10_000, limitsLastJob: true },
     `
       ${lastJobRuns}; runFor 4999ms;
       runFor 1ms: leaving kid1 reason="maxConnections", send leave to kid1;
@@ -143,7 +143,7 @@ testScripts({
       kid3 sends idle slots=1: up kid3, leaving kid2 reason="maxAge", send leave to kid2`,
   ],
   'maxAge: with leaveTimeout, a busy kid drains at once': [
-    { ...agingKid, hasExplicitLeaveTimeout: true },
+    { ...agingKid, limitsLastJob: true },
     `
       kid1 acceptsNewClient; turn: watch listener0; runFor 60000ms: spawn kid2;
       kid2 sends idle slots=1: up kid2, leaving kid1 reason="maxAge", send leave to kid1`,

@@ -142,7 +142,7 @@ const outages: [title: string, Partial<CoreSettings>, steps: ((scenario: Scenari
   ['on a Unix socket', { isBacklogLengthKnown: [false] }, [failStart], true],
   ['with in-place replacement', { reloadStep: 0 }, [failStart], true],
   ['in a slow start', {}, [], false],
-  ['with shedAfter off', { hasExplicitShedAfter: true }, [failStart], false],
+  ['with shedAfter off', { shedsInOutage: false }, [failStart], false],
   ['in a reload', {}, [failStart, (s) => s.dispatch({ type: 'reload', settings: s.state.settings })], false],
   ['in an upgrade', {}, [failStart, (s) => s.dispatch({ type: 'upgrading', on: true })], false],
   ['while parked', {}, [failStart, (s) => s.dispatch({ type: 'park' })], false],

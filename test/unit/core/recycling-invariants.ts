@@ -32,7 +32,7 @@ export function recyclingViolations(
   const violations: string[] = []
   const jobCount = busyKids.filter(runsJobOfPool).length
   if (jobCount > maxKids) violations.push(`recycling lets ${jobCount} jobs run in ${maxKids} kids`)
-  if (settings.hasExplicitLeaveTimeout) return violations
+  if (settings.limitsLastJob) return violations
   for (const { number, stage, deadline } of busyKids) {
     const isDrained = effects.some(
       (effect) =>

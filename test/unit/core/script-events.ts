@@ -104,7 +104,7 @@ const eventByVerb: Readonly<Record<string, (phrase: Phrase, scenario: Scenario) 
   }),
   reloadWithLeaveTimeout: ({ durationMs }, { state }) => ({
     type: 'reload',
-    settings: { ...state.settings, leaveTimeout: durationMs, hasExplicitLeaveTimeout: true },
+    settings: { ...state.settings, leaveTimeout: durationMs, limitsLastJob: true },
   }),
   reloadThatDrainsFirst: (_, { state }) => ({
     type: 'reload',

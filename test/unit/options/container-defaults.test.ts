@@ -8,6 +8,7 @@ const parse = (options: PreforkerOptions) => {
   const {
     container: _,
     given: __,
+    policies: ___,
     ...values
   } = parseOptions({ handler: '/h.js', protocol: 'http', ...options })
   return values

@@ -62,7 +62,9 @@ const optionsWithoutDefault: readonly OptionName[] = [
 ]
 
 t.test('parseOptions: the defaults match the manual', async (t) => {
-  const options: Record<string, unknown> = { ...parseOptions({ handler: 'h.js' }) }
+  const { policies: _, ...options }: Record<string, unknown> = {
+    ...parseOptions({ handler: 'h.js' }),
+  }
   const documentedNames = optionNames.filter(
     (name) => name in options && !(name in computedDefaults),
   )

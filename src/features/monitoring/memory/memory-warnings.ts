@@ -19,7 +19,7 @@ import { collectNodeFlags } from '../../../parent/kids/spawn/node-arguments.js'
 import { readEnvironment } from '../../../parent/kids/spawn/release.js'
 import type { LogLine, ReportedEffectOf } from '../../../parent/reporting/log-lines.js'
 import { measureDescendants } from './child-memory.js'
-import { isLimitedByMemory, measureMemory } from './memory.js'
+import { measureMemory } from './memory.js'
 
 /** Most apps do not even start with a smaller old space. */
 const minOldSpaceMib = 32
@@ -45,7 +45,7 @@ export function memoryAdvice(pid: number, options: Options): string {
   const kids = kidsThatFit(memory)
   const fewerNote = kids < maxKids ? `, fewer than maxKids (${maxKids})` : ''
   // A pool that is limited by memory still starts `startKids` kids.
-  const startedKidCount = isLimitedByMemory(options) ? startKids : maxKids
+  const startedKidCount = options.policies.limitsPoolByMemory ? startKids : maxKids
   const fitText = `memory is enough for ${pluralize(kids, 'kid')}${fewerNote}: ${describeMemory(memory)}\n`
   return `${fitText}${heapWarning(memory, startedKidCount, probeHeapLimit(options))}`
 }

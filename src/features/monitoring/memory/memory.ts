@@ -1,16 +1,10 @@
 /** Measures the memory available to kids, once per second, for pools whose size depends on it. */
 
 import type { MemoryReading } from '../../../core/pool/memory.js'
-import type { Options } from '../../../options/registry.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
 import { lowestMemoryLimit } from '../../../system/processes/memory-limit.js'
 import { anonymousBytes } from '../../../system/processes/process-memory.js'
 import { startupChildBytes } from './child-memory.js'
-
-/** Whether memory limits the pool. An explicit number of kids always wins. */
-export function isLimitedByMemory({ fixed, given }: Options): boolean {
-  return !fixed && !given.includes('maxKids')
-}
 
 export interface KidProcess {
   readonly pid: number
@@ -51,7 +45,7 @@ type PoolMemoryInput = Pick<ParentView, 'state' | 'pidOf'>
 export function memoryForKids(
   parent: PoolMemoryInput & Pick<ParentView, 'options'>,
 ): MemoryReading | undefined {
-  return isLimitedByMemory(parent.options) ? measurePoolMemory(parent) : undefined
+  return parent.options.policies.limitsPoolByMemory ? measurePoolMemory(parent) : undefined
 }
 
 /** Like `memoryForKids`, but also for a pool whose size the user has set. */

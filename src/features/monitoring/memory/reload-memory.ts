@@ -20,7 +20,7 @@ import {
 } from '../../../system/processes/memory-limit.js'
 import { anonymousBytes } from '../../../system/processes/process-memory.js'
 import { startupChildBytes } from './child-memory.js'
-import { isLimitedByMemory, measurePoolMemory } from './memory.js'
+import { measurePoolMemory } from './memory.js'
 
 interface Shortage {
   readonly problem: string
@@ -94,7 +94,7 @@ export class ReloadMemory {
     const problem = `a new kid needs ${formatBytes(neededBytes)}, but only ${formatBytes(availableBytes)} is free`
     const advice =
       'start the server with --reload-step 0, or set reloadStep: 0 in its configuration, to stop each old kid first'
-    if (!isLimitedByMemory(options)) return { problem, advice }
+    if (!options.policies.limitsPoolByMemory) return { problem, advice }
     if (listUpKids(parent.state).length > 1) return undefined
     return { problem, advice, refusal: `memory is short for a reload: ${problem}; ${advice}` }
   }

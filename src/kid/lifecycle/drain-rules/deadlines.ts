@@ -78,7 +78,7 @@ export function deadlinesOf({ state, facts }: Pick<Drain, 'state' | 'facts'>): D
   const responseWorkEndsAt = Math.min(signal, state.lastResponseAt + workMs)
   const rawWorkEndsAt = Math.min(signal, state.lastRawActivityAt + workMs)
   const lastWorkEndsAt = isUrgent ? Math.max(responseWorkEndsAt, rawWorkEndsAt) : signal
-  const hasAppDrainGrace = facts.runsApp && settings.given.includes('drainGrace')
+  const hasAppDrainGrace = facts.runsApp && settings.policies.waitsFullDrainGrace
   const flush = isBlockingClients(state) ? startedAt + blockingFlushMs : slow
   return {
     work: hasCode ? Math.max(responseWorkEndsAt, Math.min(raw, rawWorkEndsAt)) : lastWorkEndsAt,
@@ -144,7 +144,7 @@ export function rawCloseSpreadMs(state: DrainState, now: number): number {
 export function measureProgress(drain: Omit<Drain, 'actions'>): DrainProgress {
   const { state, now } = drain
   const { stall, linger, grace, signal } = deadlinesOf(drain)
-  const isGraceShortened = isExitUrgent(state) && !state.settings.given.includes('drainGrace')
+  const isGraceShortened = isExitUrgent(state) && !state.settings.policies.waitsFullDrainGrace
   const isSignalled = Number.isFinite(state.closeStreamsAt)
   return {
     isPastStallDeadline: now >= stall,

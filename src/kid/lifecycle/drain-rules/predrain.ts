@@ -110,7 +110,7 @@ function isAwaited(drain: Drain, predrain: Predrain, connection: ConnectionFacts
 }
 
 function graceMsOf({ settings }: DrainState): number {
-  return settings.given.includes('drainGrace') ? drainGraceMs(settings) : URGENT_DRAIN_GRACE_MS
+  return settings.policies.waitsFullDrainGrace ? drainGraceMs(settings) : URGENT_DRAIN_GRACE_MS
 }
 
 function forgetEndedWork(drain: Drain, predrain: Predrain): void {

@@ -132,7 +132,7 @@ const own = {
       maxKids: 1,
       connectionTimeout: Number.POSITIVE_INFINITY,
       stopTimeout: 30_000,
-      given: [],
+      policies: { overriddenTimeouts: [] },
       waitForWork: 'off',
     },
   },

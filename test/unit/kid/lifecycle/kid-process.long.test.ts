@@ -3,6 +3,7 @@
 import { test } from 'tap'
 import { STOPPED_LISTENING } from '../../../../src/protocol/statuses.js'
 import { monotonicOffsetMs } from '../../../../src/system/event-loop.js'
+import { policiesWith } from '../../../support/harness/policies.js'
 import { type KidOptions, startKid } from './run-kid.js'
 import type { ScriptContext } from './scripted-kid.js'
 
@@ -348,7 +349,11 @@ test('app drain: its deadline moves while its queue shrinks', async (t) => {
 
 test('app drain: a cluster unit ends first, and then its detached connections are dropped', async (t) => {
   const kid = await startKid(t, {
-    settings: { serves: { kind: 'app' } as never, maxDetached: 0 },
+    settings: {
+      serves: { kind: 'app' } as never,
+      policies: policiesWith({ app: 'a.js' }),
+      maxDetached: 0,
+    },
     script: ({ kid, handling, step }) => {
       kid.runsApp = true
       kid.beforeShutdownSignal = (hasHandler) => step(`unit ${hasHandler} ${kid.isInClusterUnit}`)()
@@ -371,7 +376,10 @@ test('maxDetached: always limits a handler, but an app only if the option was se
       }
     }
   }
-  for (const settings of [{}, { serves: { kind: 'app' } as never, given: ['maxDetached'] }]) {
+  for (const settings of [
+    {},
+    { serves: { kind: 'app' } as never, policies: policiesWith({ app: 'a.js', maxDetached: 0 }) },
+  ]) {
     const kid = await startKid(t, { script, settings: { ...settings, maxDetached: 0 } })
     await kid.connect()
     t.strictSame(await kid.ask('accept 1 0 1'), ['accepted 1 1', 'refused'])

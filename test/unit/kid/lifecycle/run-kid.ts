@@ -11,6 +11,7 @@ import type { Test } from 'tap'
 import { encodeKidSettings, type KidSettings } from '../../../../src/protocol/kid-settings.js'
 import { PROTOCOL_FEATURES } from '../../../../src/protocol/limits.js'
 import { shortTempDirectory } from '../../../support/harness/addresses.js'
+import { policiesWith } from '../../../support/harness/policies.js'
 import { waitUntil, withTimeout } from '../../../support/harness/processes.js'
 import { connectQueued, openTestListener } from '../../system/sockets.js'
 import type { ScriptContext } from './scripted-kid.js'
@@ -31,7 +32,7 @@ const fds = { listener: 40, commands: 42, statuses: 44 }
 
 const defaultSettings = {
   serves: { kind: 'handler', path: 'handler.js', protocol: 'tcp' },
-  given: [],
+  policies: policiesWith(),
   overload: 'graceful',
   slots: 4,
   maxParked: 100,

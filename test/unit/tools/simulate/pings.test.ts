@@ -15,7 +15,7 @@ function serve(phase: HandlerPhase, slots: number) {
   const effects: Effect[] = []
   const settings = settingsWith({ startKids: 1, maxKids: 1, slots, hangTimeout: 4_000 })
   const server: SimulatedServer = new SimulatedServer(
-    { ...settings, hasExplicitHangTimeout: false },
+    { ...settings, killsAnyHungKid: false },
     {
       step: (state, event, now) => {
         const stepResult = step(state, event, now)

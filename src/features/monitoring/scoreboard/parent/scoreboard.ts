@@ -15,7 +15,6 @@ import type { KidResource } from '../../../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../../../parent/kids/spawn/kid-spec.js'
 import type { KidActivity, ParentFeature } from '../../../../parent/loop/features.js'
 import type { ServerView } from '../../../../parent/server/server-view.js'
-import { hasNoSlotLimit } from '../../../../protocol/kid-settings.js'
 import { monotonicOffsetMs } from '../../../../system/event-loop.js'
 import { hasFacility } from '../../../../system/facilities.js'
 import { openSharedMemory } from '../../../../system/files/shared-memory.js'
@@ -78,7 +77,7 @@ export class Scoreboard implements ParentFeature {
     const { number, workerOf, isPrimary } = identifiers
     if (!usesBuiltinKid(options.serves)) return undefined
     // Otherwise the parent waits for free slots, or times each request.
-    const hasJournal = hasNoSlotLimit(options) && options.connectionTimeout === undefined
+    const hasJournal = options.policies.hasNoSlotLimit && options.connectionTimeout === undefined
     const file =
       workerOf === undefined ? createEntryFile(this.#partSize) : this.#addEntryToFile(workerOf)
     if (file === undefined) return undefined

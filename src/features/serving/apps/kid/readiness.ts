@@ -147,8 +147,8 @@ export class AppReadiness {
    * spawn.
    */
   get #portWaitMs(): number {
-    const { portWaitMs = 0, readyTimeout, given } = this.#kid.startupInfo.settings
-    if (!given.includes('readyTimeout')) return portWaitMs
+    const { portWaitMs = 0, readyTimeout, policies } = this.#kid.startupInfo.settings
+    if (!policies.limitsStartTime) return portWaitMs
     return Math.min(portWaitMs, (readyTimeout - performance.now()) / 2)
   }
 }

@@ -40,7 +40,7 @@ export type HttpLimits = { readonly [Name in keyof HttpOptions]-?: number } & {
    * Names of the limits that were set explicitly. They override the app's own server. The parent
    * cannot cut short an explicit drainGrace, because it does not know the value.
    */
-  readonly given: readonly string[]
+  readonly overrides: readonly string[]
   /**
    * Each time this many bytes arrive, the request gets one more second. Infinity turns that off.
    */
@@ -73,7 +73,7 @@ export function resolveHttpLimits(options: HttpOptions = {}): HttpLimits {
     keepAliveTimeout,
     isDefaultKeepAlive: options.keepAliveTimeout === undefined,
     keepAliveBufferMs: undefined,
-    given: optionNames.filter((name) => options[name as keyof HttpOptions] !== undefined),
+    overrides: optionNames.filter((name) => options[name as keyof HttpOptions] !== undefined),
     drainGrace: readTimeout('drainGrace', options.drainGrace ?? keepAliveTimeout, 0),
   }
 }

@@ -24,8 +24,8 @@ export function isForwarded(headers: IncomingHttpHeaders): boolean {
  * Whoever sets preforkd's own option has read about proxies there, and gets no warning.
  */
 export function shortKeepAliveWarning(limits: HttpLimits): string | undefined {
-  const { keepAliveTimeout, isDefaultKeepAlive, given } = limits
-  const isSetByApp = !isDefaultKeepAlive && !given.includes('keepAliveTimeout')
+  const { keepAliveTimeout, isDefaultKeepAlive, overrides } = limits
+  const isSetByApp = !isDefaultKeepAlive && !overrides.includes('keepAliveTimeout')
   if (!isSetByApp || keepAliveTimeout > commonProxyIdleMs) return undefined
   return `keepAliveTimeout may be too short for the proxy: the app or its framework sets ${keepAliveTimeout / 1_000} s, and a proxy that keeps idle connections longer (Traefik 90 s, Caddy 120 s) answers some requests with 502; set it to ${proxyKeepAliveMs} in the app`
 }

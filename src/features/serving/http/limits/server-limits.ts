@@ -42,10 +42,10 @@ export function nodeKeepAliveBufferMs(server: object): number {
 export function withServerLimits(limits: HttpLimits, server: Partial<Server>): HttpLimits {
   const serverValue = (name: keyof typeof nodeDefaults): number | undefined => {
     const value = server[name] ?? 0
-    const isSet = value > 0 && value !== nodeDefaults[name] && !limits.given.includes(name)
+    const isSet = value > 0 && value !== nodeDefaults[name] && !limits.overrides.includes(name)
     return isSet ? value : undefined
   }
-  const isKeepAliveExplicit = limits.given.includes('keepAliveTimeout')
+  const isKeepAliveExplicit = limits.overrides.includes('keepAliveTimeout')
   return {
     ...limits,
     get headersTimeout() {

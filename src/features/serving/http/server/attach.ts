@@ -21,7 +21,7 @@ export function attachServer(
 ): HttpConnections {
   // Node.js reads 0 as no limit. That is harmless here, because every response then closes its
   // connection.
-  if (!hasOwnServer || limits.given.includes('keepAliveTimeout')) {
+  if (!hasOwnServer || limits.overrides.includes('keepAliveTimeout')) {
     server.keepAliveTimeout = limits.keepAliveTimeout
   }
   const connections = new HttpConnections(

@@ -11,6 +11,7 @@ import { OverloadLog } from '../../../../../src/features/monitoring/logs/overloa
 import { Histogram } from '../../../../../src/features/monitoring/metrics/histogram.js'
 import type { Options } from '../../../../../src/options/registry.js'
 import { FakeClock } from '../../../../support/harness/fake-clock.js'
+import { policiesWith } from '../../../../support/harness/policies.js'
 import { ScriptedServer } from '../../scripted-server.js'
 
 const begins = 'warn: overload begins: all kids are busy and connections are waiting'
@@ -20,7 +21,7 @@ const pool = { overload: 'graceful', isSingleByDefault: false } as const
 function setUp(
   t: Test,
   readBusyMs: () => number | undefined = () => undefined,
-  options: Partial<Options> = { given: ['slots'] },
+  options: Partial<Options> = { policies: policiesWith({ slots: 1 }) },
 ) {
   const clock = new FakeClock(t)
   const server = new ScriptedServer(options)

@@ -18,9 +18,12 @@ import type { ReloadKind } from '../../../../../src/parent/loop/features.js'
 import { privateBytes } from '../../../../../src/system/processes/process-memory.js'
 import { shortTempDirectory } from '../../../../support/harness/addresses.js'
 import { FakeClock } from '../../../../support/harness/fake-clock.js'
+import { policiesWith } from '../../../../support/harness/policies.js'
 import { replaceProperties } from '../../../../support/harness/replace.js'
 import { fakeCalls, fakeFiles, throwsErrno } from '../../../system/fakes.js'
 import { ScriptedServer } from '../../scripted-server.js'
+
+const fixedPool = { fixed: true, policies: policiesWith({ kids: 2 }) }
 
 /**
  * A machine on which a page has 1 MB, and on which only the processes 101 and 102 use memory. Each
@@ -84,7 +87,7 @@ test('measureMemory: a kid that is starting or gone does not change the average'
 })
 
 test("limitMemory: a kid's size includes only the descendants that it came up with", async (t) => {
-  const { feature } = setUp(t, 5_000, { fixed: false, given: [] })
+  const { feature } = setUp(t, 5_000, parseOptions({ handler: 'h.js' }))
   const processWith = (pid: number, children: string, kib: number) => ({
     [`/proc/${pid}/task`]: [`${pid}`],
     [`/proc/${pid}/task/${pid}/children`]: children,
@@ -322,7 +325,7 @@ test('limitMemory: a reload is refused only if a new kid cannot fit beside the l
   t.doesNotThrow(check({ reloadStep: 0 }))
   t.doesNotThrow(check({ schedule: {} as never }), 'the reload of a scheduled job starts no kid')
   t.strictSame(server.takeLines(), [])
-  check({ fixed: true })()
+  check(fixedPool)()
   t.match(server.takeLines(), [/^warn: memory is short/], 'an explicit size wins')
   fakeMachine(t, 250, { '/proc/101/statm': '900 800 20 0' })
   t.doesNotThrow(check(), 'what the old kid has leaked does not count')
@@ -337,7 +340,7 @@ test('limitMemory: a reload that would pass memory.high warns once, and is not r
     ['the only kid', 1, {}, 250, [slow]],
     ['enough room', 1, {}, 300, []],
     ['one of two kids drains first', 2, {}, 250, []],
-    ['no kid of a fixed pool drains first', 2, { fixed: true }, 250, [slow]],
+    ['no kid of a fixed pool drains first', 2, fixedPool, 250, [slow]],
     ['reloadStep 0', 1, { reloadStep: 0 }, 250, []],
     ['reloadStep all', 2, { reloadStep: 'all', startKids: 2, maxKids: 2 }, 350, [slow]],
   ]

@@ -7,7 +7,6 @@ import { newKid } from '../../../../../src/core/kids/kid-record.js'
 import { newState } from '../../../../../src/core/state.js'
 import { measureKidMemory } from '../../../../../src/features/monitoring/memory/max-rss.js'
 import {
-  isLimitedByMemory,
   measureMemory,
   memoryForKids,
 } from '../../../../../src/features/monitoring/memory/memory.js'
@@ -19,9 +18,9 @@ const thisProcess = { pid: process.pid, isUp: true }
 /** No process has this pid. */
 const invisibleProcess = { pid: 2 ** 30, isUp: true }
 
-t.test('isLimitedByMemory: an explicit number of kids overrides the memory limit', async (t) => {
+t.test('limitsPoolByMemory: an explicit number of kids overrides the memory limit', async (t) => {
   const isLimited = (options: object) =>
-    isLimitedByMemory(parseOptions({ handler: 'h.js', ...options }))
+    parseOptions({ handler: 'h.js', ...options }).policies.limitsPoolByMemory
   t.ok(isLimited({}))
   t.ok(isLimited({ minSpare: 2, startKids: 3 }))
   t.notOk(isLimited({ maxKids: 16 }))

@@ -13,6 +13,7 @@ import {
   writeText,
 } from '../../../../../src/system/descriptors.js'
 import { shortTempDirectory } from '../../../../support/harness/addresses.js'
+import { policiesWith } from '../../../../support/harness/policies.js'
 import { createLoggingKid, recordEvents } from '../handlers/fakes.js'
 
 const source = `export default (first, size, input, output) =>
@@ -34,7 +35,7 @@ test('blocking handler: protocol and proxyProtocol select SCGI and PROXY header 
       serves,
       proxyProtocol,
       trustedProxies: ['unix'],
-      given: [],
+      policies: policiesWith(),
       waitForWork: 'off',
     }
     const service = await attach({

@@ -119,7 +119,7 @@ t.test(
 t.test("resolveHttpLimits: has the options' defaults, and validates its values", async (t) => {
   const unsetLimits = {
     keepAliveBufferMs: undefined,
-    given: [],
+    overrides: [],
     leastRate: minRequestBytesPerSecond,
   }
   const defaults = { ...requestLimits, ...unsetLimits, isDefaultKeepAlive: true, drainGrace: 5_000 }
@@ -129,7 +129,7 @@ t.test("resolveHttpLimits: has the options' defaults, and validates its values",
     t.equal(value, options[name as keyof typeof requestLimits], name)
     const isIdle = name === 'keepAliveTimeout'
     const overrides = {
-      given: [name],
+      overrides: [name],
       [name]: isIdle ? 0 : Number.POSITIVE_INFINITY,
       ...(isIdle && { drainGrace: 0, isDefaultKeepAlive: false }),
       ...(name === 'requestTimeout' && { leastRate: Number.POSITIVE_INFINITY }),

@@ -11,6 +11,7 @@ import {
   newDrainState,
 } from '../../../../../src/kid/lifecycle/drain-rules/state.js'
 import type { KidSettings } from '../../../../../src/protocol/kid-settings.js'
+import { policiesWith } from '../../../../support/harness/policies.js'
 
 type Changes = Partial<Omit<DrainState, 'settings'>> & {
   settings?: Partial<KidSettings>
@@ -19,7 +20,13 @@ type Changes = Partial<Omit<DrainState, 'settings'>> & {
 
 /** The reload of an app with a SIGTERM listener, whose last response was 1 s into the drain. */
 function createDrain({ settings, hasListeners = true, ...changes }: Changes) {
-  const allSettings = { given: [], waitForWork: 'on', hasClients: true, maxKids: 1, ...settings }
+  const allSettings = {
+    policies: policiesWith(),
+    waitForWork: 'on',
+    hasClients: true,
+    maxKids: 1,
+    ...settings,
+  }
   const state = {
     ...newDrainState(allSettings as KidSettings),
     startedAt: 0,
@@ -49,7 +56,7 @@ const rows: [title: string, changes: Changes, workPollsRawStallSignalCloseExitLi
   ['no shutdown code', noCode, [25, 5, 25, 25, 25, 29, 29.5, 29, 29, 15]],
   ['a stop without shutdown code', { ...stop, ...noCode }, [4, 0, 5, 0, 25, 29, 29.5, 29, 29, 15]],
   ['too many recycled kids', { ...noCode, isExpedited: true }, [4, 0, 5, 0, 25, 29, 29.5, 29, 29, 15]],
-  ['an app with drainGrace', { settings: { given: ['drainGrace'] } }, [16, 5, 25, 15, 25, 27, 29.5, 15, 15, 15]],
+  ['an app with drainGrace', { settings: { policies: policiesWith({ drainGrace: '5s' }) } }, [16, 5, 25, 15, 25, 27, 29.5, 15, 15, 15]],
   ['a short timeout', { killDeadline: 4_000, parentTimeoutMs: 4_000 }, [2, 2, 2, 2, 2, 3, 3.6, 2, 3, 2]],
   ['a stop in a container', { ...stop, killDeadline: 9_000, parentTimeoutMs: 9_000 }, [4, 0, 4.5, 0, 4.5, 6.75, 8.5, 4.5, 6.75, 4.5]],
   ['a reload of one copy', single, [4, 0, 5, 0, 25, 27, 29.5, 0, 27, 2]],
@@ -69,7 +76,7 @@ const progressRows: [when: string, changes: Changes, waits: boolean][] = [
   ['when the time is up', { killDeadline: 0 }, false],
   ['in a stop', stop, false],
   ['in a reload of one copy', single, false],
-  ['in a reload of one copy with drainGrace', { settings: { reloadStep: 0, given: ['drainGrace'] } }, true],
+  ['in a reload of one copy with drainGrace', { settings: { reloadStep: 0, policies: policiesWith({ drainGrace: '5s' }) } }, true],
 ]
 for (const [when, changes, waits] of progressRows) {
   test(`measureProgress: ${when}, there is ${waits ? 'still' : 'no'} time for a request`, async (t) => {

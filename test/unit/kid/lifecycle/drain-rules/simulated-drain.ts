@@ -20,6 +20,7 @@ import { stepDrain } from '../../../../../src/kid/lifecycle/drain-rules/state-ma
 import type { DrainAction, DrainEvent } from '../../../../../src/kid/lifecycle/drain-rules/types.js'
 import type { KidSettings } from '../../../../../src/protocol/kid-settings.js'
 import type { Cause, Serves } from '../../../../suites/drain/contract.js'
+import { policiesWith } from '../../../../support/harness/policies.js'
 
 export const timeoutMs = 30_000
 const pollIntervalMs = 50
@@ -65,7 +66,7 @@ export interface Outcome {
 export function simulateDrain(scene: Scene, serves: Serves, cause: Cause): Outcome {
   const runsApp = serves === 'listener' || serves === 'no listener'
   const state = newDrainState({
-    given: [],
+    policies: policiesWith(),
     waitForWork: 'on',
     hasClients: true,
     maxKids: 1,

@@ -1,11 +1,12 @@
 /** When a kid skips a write whose client has closed. */
 
 import { test } from 'tap'
+import { policiesWith } from '../../../../support/harness/policies.js'
 import type { FakeClient } from './fake-world.js'
 import { appSettings, listenerNumbers, TestKid, type TestKidOptions } from './test-kid.js'
 
 const byDefault = { skipGone: 'on' } as const
-const explicit = { skipGone: 'on', given: ['skipGone'] } as const
+const explicit = { skipGone: 'on', policies: policiesWith({ skipGone: 'on' }) } as const
 const scgi = { serves: { kind: 'handler', path: 'handler.js', protocol: 'scgi' } } as const
 
 const lateFin = { state: 'ended', hasUnreadBytes: true } as const
@@ -23,7 +24,7 @@ const httpRows: Row[] = [
   ['a reset', byDefault, reset, []],
   ['a reset, with an explicit on', explicit, reset, ['overload']],
   ['a quick FIN, with an explicit on', explicit, quickFin, []],
-  ['a late FIN, with off', { given: ['skipGone'] }, lateFin, []],
+  ['a late FIN, with off', { policies: policiesWith({ skipGone: 'off' }) }, lateFin, []],
 ]
 const loads = ['idle', 'backlog', 'overload'] as const
 
@@ -96,7 +97,7 @@ test('after an outage: a write is skipped if its client connected in it, and has
     ['a later client', appSettings, [{ ...lateFin, ...aged(500) }], http, 1],
     ['a Unix socket', appSettings, [{ ...reset, ...aged(-1) }], http, 1],
     ['raw TCP', appSettings, [{ ...lateFin, ...aged(5_000) }], tcp, 1],
-    ['an explicit off', { ...appSettings, given: ['skipGone'] }, [{ ...lateFin, ...aged(5_000) }], http, 1],
+    ['an explicit off', { ...appSettings, policies: policiesWith({ skipGone: 'off' }) }, [{ ...lateFin, ...aged(5_000) }], http, 1],
   ]
   for (const [title, options, clients, listener, servedCount] of rows) {
     const kid = new TestKid({ ...options, slots: 2 })

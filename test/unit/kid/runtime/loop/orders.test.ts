@@ -2,6 +2,7 @@
 
 import { test } from 'tap'
 import { negatedErrno } from '../../../../../src/system/errno.js'
+import { policiesWith } from '../../../../support/harness/policies.js'
 import {
   appSettings,
   firstListenerFd,
@@ -235,7 +236,13 @@ test('accept rate limit: applies only to ordinary orders for HTTP listeners', as
     ['the overload queue', {}, 'queue', listenerNumbers.http, 5],
     ['limited slots', { isUnbounded: false }, 'accept', listenerNumbers.http, 2],
     ['queueOrder fifo', { queueOrder: 'fifo' }, 'accept', listenerNumbers.http, 5],
-    ['acceptTimeout', { given: ['acceptTimeout'] }, 'accept', listenerNumbers.http, 5],
+    [
+      'acceptTimeout',
+      { policies: policiesWith({ acceptTimeout: '1s' }) },
+      'accept',
+      listenerNumbers.http,
+      5,
+    ],
   ]
   for (const [title, options, type, listener, count] of table) {
     const kid = createSaturatedKid(options)

@@ -4,6 +4,7 @@ import { test } from 'tap'
 import type { Work } from '../../../../../src/kid/runtime/contract.js'
 import { MAX_CONNECTION_COUNT } from '../../../../../src/protocol/limits.js'
 import fc from '../../../../support/harness/fast-check.js'
+import { policiesWith } from '../../../../support/harness/policies.js'
 import type { FakeClient } from './fake-world.js'
 import {
   appSettings,
@@ -115,7 +116,12 @@ test('LIFO queue: every fourth request to start is one that has waited for a sec
 })
 
 test("LIFO queue: a disconnected client's request is skipped or runs last, depending on the options", async (t) => {
-  const explicitOff = { ...appSettings, given: ['skipGone'] }
+  const explicitOn = {
+    ...appSettings,
+    skipGone: 'on',
+    policies: policiesWith({ skipGone: 'on' }),
+  } as const
+  const explicitOff = { ...appSettings, policies: policiesWith({ skipGone: 'off' }) }
   const allMethods = { ...appSettings, queueOrder: 'adaptive-all' } as const
   const halfClose = { state: 'ended', hasClosedLate: false } as const
   const table: [string, TestKidOptions, Partial<FakeClient>, boolean, string][] = [
@@ -125,7 +131,7 @@ test("LIFO queue: a disconnected client's request is skipped or runs last, depen
     ['app, GET', appSettings, halfClose, true, 'skipped, counted'],
     ['app, POST with adaptive-all', allMethods, halfClose, false, 'skipped, counted'],
     ['app, skipGone off', explicitOff, { state: 'gone' }, true, 'deferred, counted'],
-    ['app, skipGone on', { ...explicitOff, skipGone: 'on' }, halfClose, true, 'skipped, counted'],
+    ['app, skipGone on', explicitOn, halfClose, true, 'skipped, counted'],
   ]
   for (const [title, options, client, isSafe, outcome] of table) {
     for (const isNoticedByProtocol of [true, false]) {

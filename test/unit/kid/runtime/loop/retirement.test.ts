@@ -2,6 +2,7 @@
 
 import { test } from 'tap'
 import { Retirement } from '../../../../../src/kid/runtime/loop/retirement.js'
+import { policiesWith } from '../../../../support/harness/policies.js'
 import { TestKid } from './test-kid.js'
 
 /** Sends `retire` to a kid whose only connection has been unused for `ageMs`. */
@@ -43,8 +44,12 @@ for (const [title, settings, graceMs] of [
   ['the default of its parent', { drainGrace: 5_000, stopTimeout: 9_000 }, 5_000],
   ['no value from its parent', { stopTimeout: 30_000 }, 5_000],
   ['no value and a short stopTimeout', { stopTimeout: 4_000 }, 2_000],
-  ["the user's drainGrace", { given: ['drainGrace'], drainGrace: 15_000 }, 15_000],
-  ['drainGrace off', { given: ['drainGrace'], stopTimeout: 30_000 }, 0],
+  [
+    "the user's drainGrace",
+    { policies: policiesWith({ drainGrace: '15s' }), drainGrace: 15_000 },
+    15_000,
+  ],
+  ['drainGrace off', { policies: policiesWith({ drainGrace: 'off' }), stopTimeout: 30_000 }, 0],
 ] as const)
   test(`retire: with ${title}, a kid's connections must be idle for ${graceMs} ms`, async (t) => {
     const { connections } = new TestKid(settings)

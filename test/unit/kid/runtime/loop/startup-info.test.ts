@@ -3,6 +3,7 @@
 import { type Test, test } from 'tap'
 import { takeStartupInfo } from '../../../../../src/kid/runtime/loop/startup-info.js'
 import { encodeKidSettings } from '../../../../../src/protocol/kid-settings.js'
+import { policiesWith } from '../../../../support/harness/policies.js'
 import { openTestListener, openTestPipe, portOf } from '../../../system/sockets.js'
 
 /** The environment of a kid with one listener. */
@@ -21,8 +22,7 @@ async function createEnvironment(t: Test, settings = {}, variables: NodeJS.Proce
     PREFORKD_MESSAGES_OUT_FD: '21',
     PREFORKD_KID_SETTINGS: encodeKidSettings({
       serves: { kind: 'app' },
-      given: [],
-      overload: 'graceful',
+      policies: policiesWith({ app: 'a.js' }),
       firstListenerFd: listener.fd,
       ...settings,
     }),
@@ -65,13 +65,13 @@ test('takeStartupInfo: a kid refuses the settings of a parent of another version
 })
 
 test('takeStartupInfo: slots limit concurrency, except for an app with default options', async (t) => {
-  for (const settings of [
-    { serves: { kind: 'handler' } },
-    { given: ['slots'] },
-    { overload: 'abrupt' },
-  ]) {
-    const { env } = await createEnvironment(t, settings)
-    t.equal(takeStartupInfo(env).isUnbounded, false, JSON.stringify(settings))
+  for (const options of [
+    {},
+    { app: 'a.js', slots: 100 },
+    { app: 'a.js', overload: 'abrupt' },
+  ] as const) {
+    const { env } = await createEnvironment(t, { policies: policiesWith(options) })
+    t.equal(takeStartupInfo(env).isUnbounded, false, JSON.stringify(options))
   }
 })
 

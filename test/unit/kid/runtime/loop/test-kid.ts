@@ -16,6 +16,7 @@ import type { KidHandleDependencies } from '../../../../../src/kid/runtime/loop/
 import { Loop } from '../../../../../src/kid/runtime/loop/loop.js'
 import type { KidStartupInfo } from '../../../../../src/kid/runtime/loop/startup-info.js'
 import type { KidSettings } from '../../../../../src/protocol/kid-settings.js'
+import { policiesWith } from '../../../../support/harness/policies.js'
 import { type FakeClient, FakeWorld } from './fake-world.js'
 
 export type TestKidOptions = {
@@ -33,7 +34,7 @@ export const appSettings = { serves: { kind: 'app' } as KidSettings['serves'], i
 
 const defaultSettings = {
   serves: { kind: 'handler', path: 'handler.js', protocol: 'http' },
-  given: [],
+  policies: policiesWith(),
   slots: 1,
   maxKids: 4,
   maxParked: 100,

@@ -8,6 +8,7 @@ import type { KidNumber } from '../../../../../core/id-types.js'
 import type { KidView } from '../../../../../core/state-view.js'
 import { primaryOrSelf, workersOf } from '../../../../../core/units/members.js'
 import { hasClients } from '../../../../../options/listen-address.js'
+import { findPoolSizeOption } from '../../../../../options/set-options.js'
 import type { KidLauncher, KidProcess } from '../../../../../parent/kids/kid-process.js'
 import { openRequestPipes } from '../../../../../parent/kids/request-pipes.js'
 import type { KidResource } from '../../../../../parent/kids/spawn/kid-resource.js'
@@ -186,8 +187,9 @@ export class UnitRegistry implements ParentFeature {
       { event: 'cluster.detected', kid: primary.number, workers },
       `the program forks ${count} with node:cluster, so the app decides their number and is replaced as a whole; for a pool of kids that preforkd sizes and replaces one by one, set clusterPrimary to off`,
     )
-    const { given, maxKids } = parent.optionsOfGeneration(generation)
-    const option = ['kids', 'maxKids'].find((name) => given.includes(name as never))
+    const options = parent.optionsOfGeneration(generation)
+    const { maxKids } = options
+    const option = findPoolSizeOption(options)
     if (option !== undefined && maxKids !== workers) {
       log.warn(
         { event: 'cluster.pool_size_ignored' },
