@@ -33,7 +33,7 @@ export const cliOnlyFlags: readonly (readonly [flag: string, meaning: string])[]
   ['--env-file-if-exists <FILE>', 'Like --env-file, but ignore a missing file.'],
   ['-d, --daemon', 'Run in the background, and return when the server is ready.'],
   ['--check', 'Check the configuration, and exit. Unless the app runs as one copy, also start one kid, without the real listeners.'],
-  ['--print-config', 'Print the effective options and the source of each, and exit.'],
+  ['--print-config', 'Print the effective options with their sources, and the policies, and exit.'],
 ]
 
 /** Parses `argv`, which excludes the program name. Throws UsageError for an unknown flag. */

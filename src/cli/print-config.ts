@@ -1,4 +1,4 @@
-/** `preforkd --print-config`: a table of the options that apply, with their values and sources. */
+/** `preforkd --print-config`: the options that apply, with values and sources, and the policies. */
 
 import { alignColumns } from '../common/columns.js'
 import { isAuto } from '../options/auto.js'
@@ -37,7 +37,16 @@ export function formatConfiguration({
   ])
   const heading =
     file === undefined ? 'no configuration file was read' : `configuration file: ${file}`
-  return `# ${heading}\n${alignColumns(lines).join('\n')}\n`
+  return `# ${heading}\n${alignColumns(lines).join('\n')}\n\n${formatPolicies(options.policies)}`
+}
+
+/** Omits `scalesLateAfter`, which matters only to preforkd's own tests. */
+function formatPolicies({ scalesLateAfter: _, ...policies }: Options['policies']): string {
+  const rows = Object.entries(policies).map(([name, value]) => [
+    name,
+    typeof value === 'boolean' ? (value ? 'yes' : 'no') : value.join(', ') || 'none',
+  ])
+  return `# policies, which follow from the options\n${alignColumns(rows).join('\n')}\n`
 }
 
 function formatValue(name: OptionName, givenOptions: PreforkerOptions, options: Options): string {

@@ -478,6 +478,31 @@ t.test(
   },
 )
 
+/** The files outside of src/options that could tell whether the user has set an option. */
+function listReadersOfGiven(files: SourceFiles): string[] {
+  const namesGiven = (node: ts.Node): boolean =>
+    ((ts.isIdentifier(node) || ts.isStringLiteral(node)) &&
+      /^(given$|hasExplicit)/.test(node.text)) ||
+    ts.forEachChild(node, namesGiven) === true
+  return [...files]
+    .filter(([path]) => path.endsWith('.ts') && !path.startsWith('options/'))
+    .filter(([path, text]) => /given|hasExplicit/.test(text) && namesGiven(parse(path, text)))
+    .map(([path]) => path)
+}
+
+t.test('architecture: only src/options asks whether the user has set an option', async (t) => {
+  t.strictSame(listReadersOfGiven(readSource()), [], 'all other code reads a policy')
+  const samples = new Map([
+    ['member.ts', "options.given.includes('slots')"],
+    ['binding.ts', 'const { given: names } = options'],
+    ['key.ts', "options['given']"],
+    ['flag.ts', 'settings.hasExplicitSlots'],
+    ['prose.ts', "// As given.\nlog('given up')"],
+    ['options/own.ts', 'options.given'],
+  ])
+  t.strictSame(listReadersOfGiven(samples), ['member.ts', 'binding.ts', 'key.ts', 'flag.ts'])
+})
+
 t.test('architecture: only kids map shared memory, never the parent', async (t) => {
   // A kid could change mapped memory between two reads, or truncate its file to cause a SIGBUS.
   const mappingFiles = [

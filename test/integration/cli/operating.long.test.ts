@@ -257,7 +257,9 @@ test('--print-config shows the effective values and their sources', async (t) =>
   })
   t.equal(await server.end(t), 0)
   t.equal(server.stderr, '')
-  const [heading, ...lines] = server.stdout.replaceAll(cwd, 'CWD').trimEnd().split('\n')
+  const [table = '', policies] = server.stdout.split('\n\n')
+  t.match(policies, /^# policies.*^killsBlockedKids +no$.*^suggestsSlots +no$/ms)
+  const [heading, ...lines] = table.replaceAll(cwd, 'CWD').split('\n')
   t.equal(heading, '# configuration file: CWD/preforkd.config.json')
   const oneFileText = '1 file'
   const explicitValues: Readonly<Record<string, string>> = {
@@ -294,7 +296,7 @@ test('--print-config shows the effective values and their sources', async (t) =>
         return `${name} ${explicitValues[name] ?? `${defaultValue} default`}`
       }),
   )
-  const columns = server.stdout.trimEnd().split('\n').slice(1)
+  const columns = table.split('\n').slice(1)
   t.equal(new Set(columns.map((line) => line.search(/\S+$/))).size, 1, 'the columns are aligned')
   const args = ['--print-config', '--no-config', '--kid', 'k', '--min-spare', '0']
   const otherOutput = (await runForStdout(t, args, { cwd: at('.') })).replaceAll(/ +/g, ' ')
