@@ -42,8 +42,7 @@ export function computeStartIdentity(
     typedOptions: ReturnType<typeof optionsFrom>,
     serves?: ServeTarget | readonly string[],
   ): string => {
-    // The order of `localeCompare`, which the hashes of running servers follow.
-    // Its collator takes 25 ms to load.
+    // Running servers have hashed this order. `localeCompare` takes 25 ms to load its collator.
     typedOptions.sort(([one], [other]) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1))
     const parts = [file, envPaths, typedOptions, port, options.name, serves, explicitOptions.listen]
     // The same directory may be reached through a symlink or not.
@@ -99,7 +98,7 @@ async function isLastingCopy({ controlClient }: FoundServer, own: StartIdentity)
   } catch (error) {
     const { SlowServerError } = await import('./ctl/client.js')
     if (error instanceof SlowServerError) throw error
-    // It has just exited, or its release has no such route.
+    // It has just exited.
     if (error instanceof PreforkdError) return false
     throw error
   }

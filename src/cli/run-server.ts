@@ -114,7 +114,7 @@ export async function runServer(
  * Platforms such as Heroku, Railway and Cloud Run set PORT and connect to it from another host.
  * Other programs use PORT for devices and pipes, so a value that is not a port number is ignored.
  *
- * An upgrade keeps `inheritedListeners`, because the old parent may have ignored PORT.
+ * An upgrade keeps `inheritedListeners`, because clients know only those, whatever PORT is now.
  */
 export function applyPortVariable(
   configuration: Configuration,

@@ -36,7 +36,7 @@ export async function captureStack(
     body: {
       stack,
       call,
-      // The `ctl` of 0.11.0 reads this name.
+      // The commands of other releases read this name too.
       whyClosed: whyUnavailable,
       state: server.parent?.getKidActivity(kidNumber).processSummary ?? '',
     },

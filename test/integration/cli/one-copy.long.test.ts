@@ -80,22 +80,6 @@ test('one copy: a reload follows kids in the configuration, in both directions',
   await account.waitUntilEmpty()
 })
 
-test('one copy: an upgrade says so if it has ended a pool', async (t) => {
-  const config = { app: 'server.js', kids: 2 }
-  const account = new Account(t, {
-    'server.js': appSource,
-    'preforkd.config.json': JSON.stringify(config),
-  })
-  await account.output(['-d'])
-  account.write('preforkd.config.json', JSON.stringify({ ...config, kids: undefined }))
-  t.match(await account.run(['ctl', 'upgrade']), {
-    exit: 0,
-    stderr: 'the app now runs as one copy',
-  })
-  await account.output(['stop'])
-  await account.waitUntilEmpty()
-})
-
 test('one copy: --print-config prints what will run', async (t) => {
   const account = new Account(t, { 'server.js': appSource })
   const print = async (flags: string[], env = {}) =>

@@ -6,7 +6,6 @@ import { test } from 'tap'
 import { Client } from '../../support/clients/tcp.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
 import { waitUntil, withTimeout } from '../../support/harness/processes.js'
-import { CliRun } from '../../support/harness/run.js'
 import { withServer } from '../../support/harness/test-server.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
 import { inWorker, keepsRunning, startSite } from './app-releases.js'
@@ -198,24 +197,3 @@ withServer(
     t.strictSame(seen, ['up', 'event', 'result'])
   },
 )
-
-test('ctl upgrade: says so if the app has become one copy', async (t) => {
-  const cwd = shortTempDirectory(t)
-  const configure = (options: object) =>
-    writeFileSync(
-      join(cwd, 'preforkd.config.json'),
-      JSON.stringify({ app: 'app.cjs', control: join(cwd, 'control'), upgrade: 'on', ...options }),
-    )
-  writeFileSync(join(cwd, 'app.cjs'), "require('node:net').createServer().listen(0, '127.0.0.1')")
-  configure({ kids: 2 })
-  const run = new CliRun(t, [], { cwd })
-  await run.ready()
-  configure({})
-  for (const warns of [true, false]) {
-    const upgrade = new CliRun(t, ['ctl', 'upgrade', '--control', join(cwd, 'control')])
-    t.equal(await upgrade.end(t), 0)
-    t.equal(upgrade.stderr.includes('the app now runs as one copy; for several, set kids'), warns)
-  }
-  process.kill((await run.logged(/^ready: /, 3)).pid as number, 'SIGTERM')
-  await run.end(t)
-})

@@ -6,7 +6,7 @@ import type { Configuration } from '../../../src/cli/configuration.js'
 import { computeStartIdentity } from '../../../src/cli/repeated-start.js'
 import { optionNames } from '../../../src/options/registry.js'
 
-test('computeStartIdentity sorts all option names as localeCompare does in the last release', async (t) => {
+test('computeStartIdentity hashes the option names in alphabetical order, as the last release does', async (t) => {
   const typedOptions = optionNames.map((name) => [name, 1] as const)
   const configuration = {
     explicitOptions: Object.fromEntries(typedOptions),
