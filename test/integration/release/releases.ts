@@ -17,7 +17,7 @@ import { fileURLToPath } from 'node:url'
 export const currentCheckout = fileURLToPath(new URL('../../..', import.meta.url))
 
 /** The only release with which this checkout must work together. */
-export const lastRelease = { version: '0.11.0', commit: '21e32318504336c68fdda161c7820727484dff09' }
+export const lastRelease = { version: '0.12.0', commit: '96960c8fda83ac0760d4ff075b77b460b198a9bc' }
 
 /** The paths that make up an installed and built package. */
 const packagePaths = ['dist', 'package.json', 'prebuilds', 'src/native']
