@@ -142,7 +142,6 @@ export const logEvents = [
   'config.env_stale', // warn: The configuration file failed to load again.
   'config.env_withheld', // warn: Kids run as another user. Set what they need in `env`.
   'config.command_changed', // warn
-  'config.preload_changed', // warn
   'config.option_ignored', // warn: It needs `createService` or another setting.
 
   'memory.pool_limited', // warn: Add memory, or set `maxKids`.

@@ -46,7 +46,6 @@ import { watchFiles } from './operations/watch/in-parent.js'
 import { createAppFeature } from './serving/apps/in-parent.js'
 import { ClientLimits } from './serving/client-limits/in-parent.js'
 import { passDataToKids } from './serving/data/in-parent.js'
-import { warnAboutPreload } from './serving/handlers/preload-warning.js'
 import {
   guardListeners,
   restoreSocketFiles,
@@ -125,7 +124,6 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     ...autoscaling.hooks,
     activity,
     schedule,
-    warnAboutPreload(server),
     isTrial ? undefined : warnAboutIgnoredOptions(server),
     createKidShutdownFeature(server),
     emitHealthEvents(server, adminInputs, admin?.collector),

@@ -108,7 +108,7 @@ export interface ServerStatus {
   readonly kids: readonly KidStatus[]
   /** How many kids are in each state. */
   readonly states: Readonly<Record<DisplayedKidState, number>>
-  /** Always empty, because kids are no longer forked from a zygote. */
+  /** Always empty, because each kid is a new process. */
   readonly zygotes: readonly { readonly generation: number; readonly pid: number | undefined }[]
   /** Every listener, in the order of the `listen` option. */
   readonly listeners: readonly ListenerStatus[]

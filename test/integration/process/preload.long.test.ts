@@ -12,8 +12,6 @@ const app = {
   kids: 1,
 } as const satisfies ServerOptions
 
-const noForkWarning = /^each kid loads the handler itself/
-
 interface HookReport {
   readonly called: readonly string[]
   readonly before: number
@@ -27,7 +25,6 @@ for (const preload of ['off', 'on', 'required'] as const) {
       ...app,
       preload,
       accessLog: join(t.testdir(), 'log'),
-      logs: isWarmed ? [noForkWarning] : [],
     }),
     async (t, served) => {
       const { called, before } = await fetchJson<HookReport>(served)
@@ -60,7 +57,7 @@ const failures: readonly [string, ServerOptions, RegExp][] = [
 for (const [what, options, expectedLog] of failures) {
   withServer(
     `preload: a kid still serves after its warm-up fails: ${what}`,
-    { ...options, preload: 'required', logs: [noForkWarning, expectedLog] },
+    { ...options, preload: 'required', logs: [expectedLog] },
     async (t, served) => {
       t.match(await fetchJson<HookReport>(served), { called: ['preload 1', /./, /./] })
       await served.assertCounters(t, { deaths: 0, lost: 0 })
@@ -70,7 +67,7 @@ for (const [what, options, expectedLog] of failures) {
 
 withServer(
   'preload: maxParked still applies after warm-up requests',
-  { ...app, preload: 'on', maxParked: 2, keepAliveTimeout: '1m', logs: [noForkWarning] },
+  { ...app, preload: 'on', maxParked: 2, keepAliveTimeout: '1m' },
   async (t, served) => {
     const first = new Connection(served)
     t.match(
@@ -90,7 +87,7 @@ withServer(
 
 withServer(
   'preload: a warmed app can still close its server, and its kid is replaced',
-  { ...app, preload: 'on', logs: [noForkWarning] },
+  { ...app, preload: 'on' },
   async (t, served) => {
     await sendRequest(served, '/close')
     await served.event('gone', ({ kid }) => kid === 1)

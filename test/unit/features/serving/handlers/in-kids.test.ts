@@ -5,12 +5,10 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { attach } from '../../../../../src/features/serving/handlers/in-kids.js'
-import { warnAboutPreload } from '../../../../../src/features/serving/handlers/preload-warning.js'
 import type { SocketConnection } from '../../../../../src/features/serving/sockets/socket-connection.js'
 import type { KidFeature, KidService } from '../../../../../src/kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../../../src/kid/lifecycle/kid-process.js'
 import type { Handler } from '../../../../../src/kid/runtime/handler/handler.js'
-import type { ServerView } from '../../../../../src/parent/server/server-view.js'
 import { close, openSocketPair } from '../../../../../src/system/descriptors.js'
 import { shortTempDirectory } from '../../../../support/harness/addresses.js'
 import { createLoggingKid } from './fakes.js'
@@ -67,22 +65,4 @@ test('handler module: fails to load if the build lacks its protocol, and is not 
   await t.rejects(load(t, httpHandler, 'http'), /this build of preforkd does not support http/)
   const appKid = { startupInfo: { settings: { serves: { kind: 'app' } } } }
   t.equal(attach(appKid as KidProcess), undefined)
-})
-
-test('preload: with the option on, the parent warns when it is ready that each kid loads the handler', async (t) => {
-  for (const [preload, count] of [
-    ['on', 1],
-    ['off', 0],
-  ] as const) {
-    const { kid, lines } = createLoggingKid()
-    const feature = warnAboutPreload({
-      log: kid.log,
-      options: { preload },
-    } as unknown as ServerView)
-    Reflect.apply(feature.onReady as () => void, feature, [])
-    t.equal(
-      lines.filter((line) => line.startsWith('warn: each kid loads the handler')).length,
-      count,
-    )
-  }
 })
