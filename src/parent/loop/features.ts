@@ -37,12 +37,11 @@ export interface AdoptedListeners {
 export interface Handover {
   /** The number for this parent's first kid. */
   readonly firstKid: number
-  /** How many listening workers the old parent's unit has; 0 if none or unknown. */
+  /** How many listening workers the old parent's unit has; 0 if none, or if they exit first. */
   readonly listeningWorkerCount: number
   /** The state of features/operations/schedule, if the old parent has a schedule. */
   readonly schedule?: unknown
-  /** Undefined if the old parent is too old to say. */
-  readonly oldKids?: OldKids | undefined
+  readonly oldKids: OldKids
   /** Takes the listeners of a configured address; each can be claimed once. `name` renames them. */
   claimListeners(key: string, name?: string): Listener[]
   /** Takes all remaining listeners. */
@@ -53,7 +52,7 @@ export interface Handover {
   takeSocket(): number | undefined
   /**
    * Returns a new descriptor of the socket that stays connected while the old parent drains, which
-   * the caller must close. Undefined if that release has none.
+   * the caller must close. Undefined if no descriptor is free.
    */
   openLink(): number | undefined
   /** Notifies the old parent that this one is up. */

@@ -78,8 +78,8 @@ export interface StartIdentity {
   /** The working directory, with its symlinks. */
   readonly directory: string
   readonly hash: string
-  /** For a named server: without the file's app, arguments and env files. Not sent up to 0.7.0. */
+  /** For a named server: without the file's app, arguments and env files. */
   readonly namedHash?: string
-  /** The same, with a command such as `npm start` in place of what it runs. Not up to 0.10.0. */
+  /** The same, with a command such as `npm start` in place of what it runs. */
   readonly commandHash?: string
 }

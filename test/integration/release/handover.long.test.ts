@@ -10,6 +10,7 @@ import { close, openPipe } from '../../../src/system/descriptors.js'
 import { closeListener, type Listener } from '../../../src/system/sockets/listeners.js'
 import { openListener } from '../../../src/system/sockets/open-listener.js'
 import { Client } from '../../support/clients/tcp.js'
+import { handoverState } from '../../support/fakes/handover.js'
 import { withTimeout } from '../../support/harness/processes.js'
 import { CliRun } from '../../support/harness/run.js'
 
@@ -48,14 +49,13 @@ const cases: Readonly<Record<string, Case>> = {
     listen: 'web=127.0.0.1:PORT',
     serves: 'web',
   },
-  'upgrade handover: PORT does not move an upgraded server, because the old release may have ignored it':
-    {
-      handover: (listener, at, inodes) => ({ inodes, left: [{ key: at, ...listener }] }),
-      name: 'web',
-      env: { PORT: '1' },
-      serves: 'web',
-      stderr: 'ready: 1 kid on 127.0.0.1:PORT, pid',
-    },
+  'upgrade handover: PORT does not move an upgraded server': {
+    handover: (listener, at, inodes) => ({ inodes, left: [{ key: at, ...listener }] }),
+    name: 'web',
+    env: { PORT: '1' },
+    serves: 'web',
+    stderr: 'ready: 1 kid on 127.0.0.1:PORT, pid',
+  },
   'upgrade handover: one that names other files is rejected': {
     handover: (listener, at) => ({ inodes: ['1', '2'], left: [{ key: at, ...listener }] }),
     listen: '127.0.0.1:0',
@@ -94,8 +94,7 @@ for (const [title, testCase] of Object.entries(cases)) {
     const inodes = fds.map((fd) => String(fstatSync(fd, { bigint: true }).ino))
     const handoverJson = JSON.stringify({
       version: 2,
-      firstKid: 1,
-      workers: 0,
+      ...handoverState,
       ...expected.handover(listener, `127.0.0.1:${port}`, inodes),
     })
     const args = ['--no-config', '--handler', handler, '--kids', '1']

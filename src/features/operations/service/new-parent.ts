@@ -153,7 +153,7 @@ export class NewParent {
     }
     const splitter = new LineSplitter(onLine, () => this.disconnect())
     this.#replySocket.on('data', (chunk: Buffer) => splitter.feed(chunk, chunk.length))
-    // If this fails, the new parent is gone or too old to ask.
+    // If this fails, the new parent is gone.
     this.send(`${stopLines.offer}\n`)
   }
 
@@ -216,10 +216,7 @@ function waitForUpReply(child: ChildProcess, answerSocket: Socket): Promise<void
       await pTimeout(isClosed, { milliseconds: eofTimeoutMs, fallback: () => {} })
       const exitDescription = signal === null ? `with exit code ${code}` : `by ${signal}`
       // A new parent that exits before it has read the handover cannot report why.
-      if (reason === '' && signal === null) {
-        reason =
-          ': see standard error for the cause; if that release is too old for an upgrade, stop the server and start it again'
-      }
+      if (reason === '' && signal === null) reason = ': see standard error for the cause'
       reject(new Error(`the new parent ended ${exitDescription} before it was up${reason}`))
     })
   })

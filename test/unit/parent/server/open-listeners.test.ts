@@ -13,6 +13,7 @@ import type { KeyedListener } from '../../../../src/parent/loop/features.js'
 import { activatedSocketsKey, openListeners } from '../../../../src/parent/server/open-listeners.js'
 import { binding } from '../../../../src/system/binding.js'
 import { closeListener, type Listener } from '../../../../src/system/sockets/listeners.js'
+import { handoverState } from '../../../support/fakes/handover.js'
 import { shortTempDirectory } from '../../../support/harness/addresses.js'
 import { needsMissingFeature } from '../../options/missing-features.js'
 import { createDescriptorLeakCheck } from '../../system/observe.js'
@@ -116,7 +117,11 @@ function buildHandover(listeners: readonly KeyedListener[]): Handover {
   const inheritedListeners = listeners.map(({ key, listener }) => {
     return { key, listener: { ...listener, fd: binding.duplicate(listener.fd, 3) } }
   })
-  return new Handover({ left: inheritedListeners, replyFd: openSync('/dev/null', 'w') })
+  return new Handover({
+    ...handoverState,
+    left: inheritedListeners,
+    replyFd: openSync('/dev/null', 'w'),
+  })
 }
 
 const upgrades: [AddressTemplates, AddressTemplates, string[], PreforkerOptions?][] = [

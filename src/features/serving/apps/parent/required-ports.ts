@@ -45,8 +45,8 @@ export class RequiredPorts implements ParentFeature, PortGuard {
   }
 
   async open(handover: Handover | undefined): Promise<void> {
-    this.#oldPorts = handover?.oldKids?.ports ?? []
-    this.#isOldParentServing = handover?.oldKids?.areServing === true
+    this.#oldPorts = handover?.oldKids.ports ?? []
+    this.#isOldParentServing = handover?.oldKids.areServing === true
     this.#isRequired = checksPorts(this.#server.options)
   }
 

@@ -7,6 +7,7 @@ import { type Test, test } from 'tap'
 import { UsageError } from '../../../../../src/common/errors.js'
 import { Handover } from '../../../../../src/features/operations/service/system/handover.js'
 import {
+  type DecodedHandover,
   decodeHandover,
   encodeHandover,
   inheritedAddresses,
@@ -14,6 +15,7 @@ import {
 import { handoverVariable } from '../../../../../src/features/operations/service/system/handover-variable.js'
 import { read, setNonBlocking } from '../../../../../src/system/descriptors.js'
 import type { Listener } from '../../../../../src/system/sockets/listeners.js'
+import { handoverState } from '../../../../support/fakes/handover.js'
 import { listOpenFds } from '../../../../support/harness/processes.js'
 import { replaceProperties } from '../../../../support/harness/replace.js'
 import { fakeCalls } from '../../../system/fakes.js'
@@ -92,9 +94,13 @@ test('upgrade handover: listeners round-trip, and their descriptors become close
   const firstKid = 101
   const workerCount = 2
   const left = listenerFds.map((fd) => ({ key: `${fd}`, listener: { ...listenerOn(fd), file } }))
-  const { fds, env } = encodeHandover(left, answerFd, { firstKid, workers: workerCount })
+  const { fds, env } = encodeHandover(left, answerFd, {
+    ...handoverState,
+    firstKid,
+    workers: workerCount,
+  })
   t.strictSame(fds, [...listenerFds, answerFd])
-  t.strictSame(decodeHandover(env[handoverVariable] as string).left, left)
+  t.strictSame((decodeHandover(env[handoverVariable] as string) as DecodedHandover).left, left)
   t.strictSame(inheritedAddresses(env), ['old=127.0.0.1:3', 'old=127.0.0.1:4'])
   const handover = Handover.takeFromEnvironment(env)
   t.equal(handover?.firstKid, firstKid)
@@ -126,7 +132,7 @@ test('Handover: claimed listeners count as inherited until confirmTakeover(), wh
     { key: 'claimed by its address', listener: listenerOn(903) },
     { key: 'unclaimed', listener: unclaimed },
   ]
-  const handover = new Handover({ left: keyed, replyFd: answerFd, socketFd })
+  const handover = new Handover({ ...handoverState, left: keyed, replyFd: answerFd, socketFd })
   const claimed = [
     ...handover.claimListeners('both'),
     ...handover.claimListeners('127.0.0.1:903', 'new'),
@@ -159,6 +165,7 @@ test('Handover: a Unix socket whose file is gone is not claimed, and a failure r
   unlinkSync(addresses[1].path)
   const { closed, answerFd, readAnswer } = fakeDescriptors(t)
   const handover = new Handover({
+    ...handoverState,
     left: [kept, lost].map((listener) => ({ key: 'k', listener })),
     replyFd: answerFd,
   })

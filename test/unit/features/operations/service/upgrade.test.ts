@@ -9,6 +9,7 @@ import { Upgrade } from '../../../../../src/features/operations/service/upgrade.
 import { parseOptions } from '../../../../../src/options/parse.js'
 import type { Options } from '../../../../../src/options/registry.js'
 import { resolvePreforkdCommand } from '../../../../../src/system/processes/preforkd-command.js'
+import { handoverState } from '../../../../support/fakes/handover.js'
 import { FakeClock, pollUntil } from '../../../../support/harness/fake-clock.js'
 import { listOpenFds } from '../../../../support/harness/processes.js'
 import { replaceProperties } from '../../../../support/harness/replace.js'
@@ -23,7 +24,7 @@ useRealTimeScale()
 
 function startNewParent(t: Test) {
   const [clock, children] = [new FakeClock(t), fakeSpawn(t)]
-  const newParent = new NewParent(resolvePreforkdCommand(), [], {}, { firstKid: 1, workers: 0 })
+  const newParent = new NewParent(resolvePreforkdCommand(), [], {}, handoverState)
   t.teardown(() => newParent.socket.destroy())
   return { clock, newParent, child: children[0] as FakeChild }
 }
@@ -49,7 +50,7 @@ for (const [answer, code, signal, expected] of [
     null,
     /^the new parent ended with exit code 2 before it was up: no .+config$/,
   ],
-  ['', 1, null, /with exit code 1 before it was up: see standard error for the cause;/],
+  ['', 1, null, /with exit code 1 before it was up: see standard error for the cause$/],
   ['', null, 'SIGSEGV', /^the new parent ended by SIGSEGV before it was up$/],
 ] as const) {
   test(`NewParent: an early exit by ${signal ?? code} is explained`, async (t) => {
@@ -130,7 +131,7 @@ test('NewParent: leaves no descriptor open, whether or not it could be started',
     () => replaceProperties(t, childProcess, { spawn: throwsErrno('EMFILE') }),
   ]) {
     const restore = fail()
-    t.throws(() => new NewParent(resolvePreforkdCommand(), [], {}, { firstKid: 1, workers: 0 }), {
+    t.throws(() => new NewParent(resolvePreforkdCommand(), [], {}, handoverState), {
       code: 'EMFILE',
     })
     restore()
