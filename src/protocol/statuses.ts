@@ -64,7 +64,7 @@ export const AWAITS_TCP_CLIENT = 'a TCP client'
  * The `leaving` reason of an app that has closed its last server or disconnected from the
  * cluster.
  */
-export const STOPPED_LISTENING = 'recycle: the program has stopped listening'
+export const STOPPED_LISTENING = 'recycle: the app has stopped listening'
 
 /** The `leaving` reason of a surplus kid, and so the answer to `retire`. */
 export const RETIRING = 'retire'

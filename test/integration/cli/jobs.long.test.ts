@@ -137,6 +137,6 @@ test('listen off: an app that calls listen() anyway causes one warning', async (
   await run.ready()
   await run.stop(t)
   const warnings = run.log.filter(({ msg }) => msg.includes("although listen is 'off'"))
-  t.match(warnings, [{ level: 40, msg: /^the program listens on .*a\.sock/ }])
+  t.match(warnings, [{ level: 40, msg: /^the app listens on .*a\.sock/ }])
   t.equal(warnings.length, 1)
 })

@@ -181,7 +181,7 @@ test('a reload warns that another address on the same port needs a stop and a st
   const [first, ...others] = (await runForStdout(t, ['reload', ...controlFlags]))
     .trimEnd()
     .split('\n')
-  const warning = `the program asks for 0.0.0.0:${port}, but the server still listens on 127.0.0.1:${port}: moving the app to another address on the same port requires a stop and a start`
+  const warning = `the app asks for 0.0.0.0:${port}, but the server still listens on 127.0.0.1:${port}: moving the app to another address on the same port requires a stop and a start`
   t.match(first, /^reloaded /)
   t.same(others, [warning], 'the command prints the warning')
   await run.logged(/^reloaded: generation 2/)

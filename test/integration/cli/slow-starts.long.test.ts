@@ -24,7 +24,7 @@ test('slow start: after 10 s the server and --check say what they wait for', asy
   // Side by side, so that the test waits only once.
   const server = runLateApp(t, [])
   const check = runLateApp(t, ['--check'])
-  await server.run.logged(/^kid 1 is not up yet, because its program has not called listen\(\): /)
+  await server.run.logged(/^kid 1 is not up yet, because its app has not called listen\(\): /)
   await check.run.waitForOutput('has not called listen(): waiting for the app to start; ')
   for (const { deploy } of [server, check]) deploy.write('', 'listen')
   await server.run.ready()

@@ -84,7 +84,7 @@ withServer(
 
 withServer(
   'app: can close its server and listen again',
-  { app: app('again.js'), kids: 1, logs: [/^the program also listens on port 0/] },
+  { app: app('again.js'), kids: 1, logs: [/^the app also listens on port 0/] },
   async (t, served) => {
     for (let listenCount = 1; listenCount < 4; listenCount++) {
       t.equal(await fetchBody(served, '/again'), `listened ${listenCount} times`)

@@ -32,7 +32,7 @@ const maxLosses = 5
 
 /** On a busy machine, a large program takes long enough for this warning. */
 const slowStart =
-  /^(kid \d+|upgrade: the new parent) is not up yet, because (its program has not called listen\(\): |the workers|it waits for the app)/
+  /^(kid \d+|upgrade: the new parent) is not up yet, because (its app has not called listen\(\): |the workers|it waits for the app)/
 
 /** The result of testing one program. */
 export interface ProgramResult {

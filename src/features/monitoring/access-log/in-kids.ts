@@ -29,7 +29,7 @@ export function attach(kid: KidProcess): KidFeature {
     writeLogLine(
       'warn',
       'preforkd.access_log.not_http',
-      "accessLog has no lines for a server of the program that speaks no HTTP: it records only the app's HTTP servers",
+      'accessLog has no lines for a server of the app that speaks no HTTP: it records only HTTP servers',
     )
   })
   process.once('exit', () => pipe.end())

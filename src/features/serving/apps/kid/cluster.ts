@@ -149,7 +149,7 @@ export class EmulatedCluster {
       return undefined
     } catch (error) {
       if (!(error instanceof ChannelError)) throw error
-      return `a message of the program to its other kids is lost: ${summarizeError(error)}`
+      return `a message of the app to its other kids is lost: ${summarizeError(error)}`
     }
   }
 

@@ -45,7 +45,7 @@ export class AddressChanges {
         if (addresses.includes(openAddress) || this.#loggedWarnings.texts.has(openAddress)) continue
         this.#loggedWarnings.texts.add(openAddress)
         warnings.push(
-          `the program asks for ${addresses.join(' and ')}, but the server still listens on ${openAddress}: moving the app to another address on the same port requires a stop and a start`,
+          `the app asks for ${addresses.join(' and ')}, but the server still listens on ${openAddress}: moving the app to another address on the same port requires a stop and a start`,
         )
       }
     }

@@ -80,8 +80,8 @@ function warnAboutSlowKid(
     unit !== undefined
       ? 'the workers that it has forked do not all listen'
       : awaitsOnlyListen
-        ? `its program has not called listen()${portsNote}`
-        : `its program ${describePendingStartupStep(options, hasListened)}`
+        ? `its app has not called listen()${portsNote}`
+        : `its app ${describePendingStartupStep(options, hasListened)}`
   const hint = mayNeverListen(server, options) ? `; ${listenOffHint}` : ''
   const readyHint =
     options.waitReady === 'on' &&

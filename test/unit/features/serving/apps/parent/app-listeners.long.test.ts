@@ -133,7 +133,7 @@ test('listen requests: a different host on an open port causes one warning per r
   await connect(1).ask(anyPort)
   server.bringUp(1)
   const [open, wanted] = ['127.0.0.1', '0.0.0.0'].map((host) => `${host}:${portOf(0)}`)
-  const warning = `the program asks for ${wanted}, but the server still listens on ${open}: moving the app to another address on the same port requires a stop and a start`
+  const warning = `the app asks for ${wanted}, but the server still listens on ${open}: moving the app to another address on the same port requires a stop and a start`
   for (const event of [
     { type: 'up', kid: 1 },
     { type: 'reloaded', generation: 1, check: { skipReason: 'noTraffic' } },

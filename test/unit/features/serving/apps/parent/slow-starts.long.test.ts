@@ -40,18 +40,18 @@ const cases: [
   reason: string,
   hasHint: boolean,
 ][] = [
-  [{}, () => {}, 'its program has not called listen()', true],
-  [{ listen: 'off' }, () => {}, 'its program has not finished loading', false],
+  [{}, () => {}, 'its app has not called listen()', true],
+  [{ listen: 'off' }, () => {}, 'its app has not finished loading', false],
   [
     { waitReady: 'on' },
     () => {},
-    "its program has not called listen() and process.send('ready')",
+    "its app has not called listen() and process.send('ready')",
     true,
   ],
   [
     { waitReady: 'on' },
     (server) => listenAt(server, 1, [0]),
-    "its program has not called process.send('ready')",
+    "its app has not called process.send('ready')",
     false,
   ],
   [
@@ -121,7 +121,7 @@ test('slow start: lists the ports that only the kid has open', async (t) => {
 
 test('slow start: no advice to set listen off if other kids listen', async (t) => {
   const warning = (kid: number) =>
-    `kid ${kid} is not up yet, because its program has not called listen(): waiting for the app to start`
+    `kid ${kid} is not up yet, because its app has not called listen(): waiting for the app to start`
   t.strictSame(warningsAfter(t, new SimulatedServer().bringUp(1)), [warning(2), warning(3)])
   const newParent = new SimulatedServer()
   newParent.listeners.push({} as never)
