@@ -21,8 +21,6 @@ export interface Policies {
   readonly spreadsSessions: boolean
   /** Whether `acceptTimeout` also applies to a kid that is only blocked or stopped. */
   readonly killsBlockedKids: boolean
-  /** Whether a kid that is behind still accepts all that it is ordered to. */
-  readonly acceptsWithoutLimit: boolean
   /** Whether `hangTimeout` also kills a kid that delays no other client. */
   readonly killsAnyHungKid: boolean
   /** Whether `readyTimeout` applies. */

@@ -23,7 +23,6 @@ export function resolvePolicies(options: Omit<Options, 'policies'>): Policies {
     spreadsSessions: !isSet('pick'),
     // With `lateAfter: 'never'`, every client waits for the ordered kid's answer.
     killsBlockedKids: isSet('acceptTimeout') || lateAfter === 'never',
-    acceptsWithoutLimit: isSet('acceptTimeout'),
     killsAnyHungKid: isSet('hangTimeout'),
     // An app may have a lot to do before it listens, and a paused kid waits for a person.
     limitsStartTime: isSet('readyTimeout') || (!isApp && inspectBrk === undefined),

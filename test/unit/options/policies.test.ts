@@ -29,7 +29,7 @@ const expectedChanges: Partial<Record<OptionName, (keyof Policies)[]>> = {
   // A limit that the user has set is enforced, even where the default is lenient.
   slots: ['growsWithLoad', 'hasNoDetachedLimit', 'hasNoSlotLimit', 'suggestsSlots'],
   maxDetached: ['hasNoDetachedLimit'],
-  acceptTimeout: ['acceptsWithoutLimit', 'killsBlockedKids', 'scalesLateAfter'],
+  acceptTimeout: ['killsBlockedKids', 'scalesLateAfter'],
   hangTimeout: ['killsAnyHungKid'],
   readyTimeout: ['limitsStartTime'],
   leaveTimeout: ['limitsLastJob'],

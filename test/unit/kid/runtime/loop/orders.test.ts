@@ -241,7 +241,7 @@ test('accept rate limit: applies only to ordinary orders for HTTP listeners', as
       { policies: policiesWith({ acceptTimeout: '1s' }) },
       'accept',
       listenerNumbers.http,
-      5,
+      2,
     ],
   ]
   for (const [title, options, type, listener, count] of table) {
@@ -249,6 +249,16 @@ test('accept rate limit: applies only to ordinary orders for HTTP listeners', as
     kid.connect(5, {}, listener)
     kid.order(type, 5, listener)
     t.equal(kid.take('accepted'), `accepted 2 ${count}`, title)
+  }
+})
+
+test('accept rate limit: with killsBlockedKids, an order gets one connection instead of a pause', async (t) => {
+  for (const options of [{ acceptTimeout: '1s' }, { lateAfter: 'never' }] as const) {
+    const kid = createSaturatedKid({ policies: policiesWith(options) })
+    kid.connect(5)
+    kid.order('accept', 2)
+    kid.order('accept', 3)
+    t.equal(kid.take('accepted'), 'accepted 2 2, accepted 3 1', JSON.stringify(options))
   }
 })
 
