@@ -75,9 +75,7 @@ function enforceKidDeadlines(step: Step, kid: Kid): void {
   if (order === undefined) return
   if (order.dueAt <= now) {
     const { orderTimeoutMs } = timeouts
-    // A queue order goes to a busy kid, which may be serving a blocking request.
-    const mayBlock = timeouts.mayMissOrderTimeout || (order.isForRequestQueue && kid.supportsPing)
-    if (!mayBlock || kid.answeredPingSentAt > order.timeoutStartedAt) {
+    if (!order.sparesBlockedKid || kid.answeredPingSentAt > order.timeoutStartedAt) {
       killKid(
         step,
         kid,

@@ -32,6 +32,8 @@ export interface Order {
   readonly standingCount: number | undefined
   /** The order needs no slots, and its connections begin parked: see newest-first.ts. */
   readonly isForRequestQueue: boolean
+  /** Whether `hangTimeout` applies instead of the order's timeout if the kid is only blocked. */
+  readonly sparesBlockedKid: boolean
   /**
    * The order was not answered within lateAfter, so its listener no longer waits for the answer.
    */

@@ -67,6 +67,17 @@ export function isLastChoice({ counters }: State, kid: Kid): boolean {
   return isInRotation(kid) && counters.accepted < kid.lastChoiceUntilAccepted
 }
 
+/**
+ * Whether a kid may be ordered only because another has failed. It may then be computing although
+ * the other is free, and must not be killed for that.
+ */
+export function standsInForFailingKid({ mayHaveRotation, kids }: State, kid: Kid): boolean {
+  if (!mayHaveRotation || kid.fullThreshold <= 1) return false
+  for (const other of kids.values())
+    if (other !== kid && other.stage === 'up' && isInRotation(other)) return true
+  return false
+}
+
 /** Call this before kids are chosen. A lone client then keeps its kid, and that kid's memory. */
 export function endRotationIfQuiet({ state, now }: Step): void {
   if (now - state.traffic.lastAt < quietAfterMs) return
@@ -93,8 +104,10 @@ function rotationSize({ kids, settings }: State): number {
   let size = 0
   for (const kid of kids.values()) {
     if (kid.stage !== 'up' || !canServe(kid) || isWithheldFromOrders(kid)) continue
-    // This kid has free slots while it computes, and would be killed for not answering an order.
-    if (kid.fullThreshold > 1 && !kid.timeouts.mayMissOrderTimeout) return 0
+    // This kid has free slots while it computes. Without pings, it would be killed for not answering
+    // an order. With `lateAfter: 'never'`, all clients would wait for its answer.
+    const canBePassedOver = kid.supportsPing && Number.isFinite(kid.timeouts.lateAfterMs)
+    if (kid.fullThreshold > 1 && !canBePassedOver) return 0
     size++
   }
   return size

@@ -7,6 +7,7 @@ import { isFull, type Kid, type Order } from '../kids/kid-record.js'
 import type { ListenerState } from '../listeners/listener-record.js'
 import { getListener, type State } from '../state.js'
 import type { Step } from '../step.js'
+import { standsInForFailingKid } from './failing-kids.js'
 
 const never = Number.POSITIVE_INFINITY
 
@@ -33,6 +34,10 @@ export function sendAcceptOrder(
   if (!isForRequestQueue && kid.acceptedCount + count >= kid.connectionLimit)
     announceLastOrder(step, kid)
   const isBusy = isFull(kid)
+  // A queue order goes to a busy kid, which may be serving a blocking request.
+  const sparesBlockedKid =
+    kid.timeouts.mayMissOrderTimeout ||
+    (kid.supportsPing && (isForRequestQueue || standsInForFailingKid(step.state, kid)))
   const seq = numbers.nextSeq++
   const order: Order = {
     seq,
@@ -43,6 +48,7 @@ export function sendAcceptOrder(
     isStanding,
     standingCount,
     isForRequestQueue,
+    sparesBlockedKid,
     isLate: false,
     isEmptyAnswerExcused: isStanding,
   }

@@ -15,6 +15,7 @@ const never = Number.POSITIVE_INFINITY
 
 const order: Order = {
   isForRequestQueue: false,
+  sparesBlockedKid: false,
   seq: 1,
   listener: 0,
   count: 1,

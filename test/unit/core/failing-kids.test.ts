@@ -99,17 +99,44 @@ test('failing kid: pick fair does not prefer it for sparse requests', async (t) 
   t.equal(countKid1(kids), 2)
 })
 
-test('failing kid: no rotation if the pool would not shrink or a kid could be killed', async (t) => {
+test('failing kid: no rotation if the pool would not shrink or all clients could wait', async (t) => {
   const table: [string, Partial<CoreSettings>, boolean][] = [
     ['by default', {}, true],
     ['minSpare 0', { minSpare: 0 }, false],
-    ['acceptTimeout', { acceptTimeout: 1_000 }, false],
+    ['acceptTimeout', { acceptTimeout: 1_000 }, true],
     ['lateAfter never', { lateAfter: never }, false],
     ['acceptTimeout with one slot', { acceptTimeout: 1_000, slots: 1 }, true],
     ['lateAfter never with a blocking handler', { lateAfter: never, isSequential: true }, true],
   ]
   for (const [title, settings, rotates] of table)
     t.equal(new Set(serve(startPool(4, settings), 8, () => 'fails')).size > 1, rotates, title)
+})
+
+test('failing kid: acceptTimeout spares a blocked kid only if it stands in for a failing one', async (t) => {
+  for (const [outcome, killedCount] of [
+    ['fails', 0],
+    ['lasts', 1],
+  ] as const) {
+    const scenario = startPool(2, { acceptTimeout: 1_000 })
+    const [blockedKid] = serve(scenario, 1, () => 'lasts')
+    let orderedKid: number | undefined
+    for (let count = 0; count < 4 && orderedKid !== blockedKid; count++) {
+      const [{ kid, seq } = { kid: 0, seq: 0 }] = ofType(scenario.arriveAndTurn(), 'order')
+      orderedKid = kid
+      if (kid === blockedKid) continue
+      scenario.answerOrder(kid, 1)
+      if (outcome === 'fails')
+        for (const line of ['failure', `done ${seq} 1`]) scenario.receiveLine(kid, line)
+      scenario.turn()
+    }
+    t.equal(orderedKid, blockedKid)
+    const kills = ofType(scenario.advance(1_000), 'kill').filter(({ kid }) => kid === blockedKid)
+    t.equal(kills.length, killedCount, outcome)
+  }
+})
+
+test('failing kid: no rotation if a kid with several slots has no pings', async (t) => {
+  t.equal(new Set(serve(Scenario.ready(fixedPool(4)), 8, () => 'fails')).size, 1)
 })
 
 test('failing kid: a failing canary still gets the share of the reload check', async (t) => {
