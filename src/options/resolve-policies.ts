@@ -17,8 +17,8 @@ export function resolvePolicies(options: Omit<Options, 'policies'>): Policies {
   return {
     hasNoSlotLimit,
     hasNoDetachedLimit: hasNoSlotLimit && !isSet('maxDetached'),
-    growsWithLoad: hasNoSlotLimit && !isSet('minSpare'),
-    stopsAtFullCores: hasOneSlotHandlers && !fixed && !mayShed && !isSet('minSpare'),
+    growsWithLoad: hasNoSlotLimit,
+    stopsAtFullCores: hasOneSlotHandlers && !fixed && !mayShed,
     limitsPoolByMemory: !fixed && !isSet('maxKids'),
     spreadsSessions: !isSet('pick'),
     // With `lateAfter: 'never'`, every client waits for the ordered kid's answer.

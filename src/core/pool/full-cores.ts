@@ -3,7 +3,7 @@
 import { isWithheldFromOrders, type Kid } from '../kids/kid-record.js'
 import { isIdle } from '../kids/kid-states.js'
 import { type Step, scheduleTurn } from '../step.js'
-import { hasRecentSample, keepSamplingLoad } from './load-sampling.js'
+import { countExtraSpares, hasRecentSample, keepSamplingLoad } from './load-sampling.js'
 import { countUsefulOneSlotKids } from './slot-load.js'
 
 /** A kid that has been busy with one connection for this long may not be free for a long time. */
@@ -38,7 +38,8 @@ export function areCoresFull(step: Step, size: number): boolean {
   if (size < maxSpare && startupMs > slowStartupMs * timeScale) return false
   if (!hasRecentSample(step)) return true
   const { latest, slotHistory, cores } = state.pool.load
-  return latest !== undefined && size >= countUsefulOneSlotKids(slotHistory, cores, longCount)
+  const usefulCount = countUsefulOneSlotKids(slotHistory, cores, longCount)
+  return latest !== undefined && size >= usefulCount + countExtraSpares(state)
 }
 
 /** Schedules a turn for each moment at which `areCoresFull` may change without an event. */

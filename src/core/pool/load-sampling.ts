@@ -88,6 +88,11 @@ function unresponsiveForMs({ order, ping, inspectedAt, lastStatusAt }: Kid, now:
   return now - Math.max(askedAt, lastStatusAt)
 }
 
+/** How many kids a pool may have beyond those that its load can use, which include one spare. */
+export function countExtraSpares({ settings }: State): number {
+  return Math.max(0, settings.minSpare - 1)
+}
+
 /**
  * Whether a recent sample shows that one more kid would help a pool of `size`. It is assumed to if
  * the load cannot be read.
@@ -95,7 +100,9 @@ function unresponsiveForMs({ order, ping, inspectedAt, lastStatusAt }: Kid, now:
 export function wouldAnotherKidHelp(step: Step, size: number): boolean {
   const { latest, usefulSizes } = step.state.pool.load
   if (!hasRecentSample(step)) return false
-  return latest === undefined || size < (usefulSizes.at(-1)?.size ?? 0)
+  // The first sample only repeats the pool's size, which has the spares already.
+  const spareCount = usefulSizes.length < 2 ? 0 : countExtraSpares(step.state)
+  return latest === undefined || size < (usefulSizes.at(-1)?.size ?? 0) + spareCount
 }
 
 /** Whether a recent sample shows that all kids are full of requests that wait for I/O. */
@@ -109,7 +116,9 @@ export function areKidsFullOfWaitingRequests(step: Step): boolean {
 }
 
 /** The size below which the recent load forbids shrinking; undefined if the load is unknown. */
-export function minSizeForLoad({ pool: { load } }: State): number | undefined {
+export function minSizeForLoad(state: State): number | undefined {
+  const { load } = state.pool
+  const spareCount = state.settings.growsWithLoad ? countExtraSpares(state) : 0
   const peakSize = Math.max(...load.usefulSizes.map(({ size }) => size))
-  return load.latest && Math.floor(peakMarginFactor * peakSize)
+  return load.latest && Math.floor(peakMarginFactor * peakSize) + spareCount
 }

@@ -68,9 +68,8 @@ export const poolOptionDefinitions = {
   minSpare: {
     kind: integerKind(0, 10_000),
     defaultDescription: `${poolDefaults.minSpare}`,
-    autoDescription: `${poolDefaults.minSpare}, if another kid would help`,
     description:
-      'The minimum number of idle kids. Unless you set this option, an app without a slots limit or a handler with one slot gets another kid only if its measured load shows that this would help. Setting it, even to 1, turns that check off. With 0, the pool runs on demand: the first connection starts a kid.',
+      'The minimum number of idle kids. An app without a slots limit or a handler with one slot gets only as many kids as its measured load can use, plus one for each spare after the first. With 0, the pool runs on demand: the first connection starts a kid.',
     consumers: ['core'],
     excludedBy: elasticPoolOnly('minSpare'),
   },

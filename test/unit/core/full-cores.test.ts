@@ -79,6 +79,7 @@ function createPool(changes = {}) {
 
 test('one-slot pool: grows unless its kids are known to compute', async (t) => {
   t.equal(createPool().run(3_000), 0, 'they compute')
+  t.equal(createPool({ minSpare: 4 }).run(3_000), 3, 'they compute, and there are 3 more spares')
   t.equal(createPool().run(190, { share: 0 }), 0, 'they have waited for one sample')
   t.equal(createPool().run(200, { share: 0 }), 10, 'they have waited for two')
   t.equal(createPool().run(200, { share: 0, stepMs: 2 }), 10, 'in short connections')

@@ -34,7 +34,6 @@ const expectedChanges: Partial<Record<OptionName, (keyof Policies)[]>> = {
   readyTimeout: ['limitsStartTime'],
   leaveTimeout: ['limitsLastJob'],
   // The user's value wins over the one that preforkd would choose at run time.
-  minSpare: ['growsWithLoad', 'stopsAtFullCores'],
   maxKids: ['limitsPoolByMemory'],
   pick: ['spreadsSessions'],
   drainGrace: ['waitsFullDrainGrace'],

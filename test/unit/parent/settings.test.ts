@@ -45,7 +45,7 @@ t.test(
       [{ handler }, true],
       [{ handler, maxKids: 64, shedAfter: 'off' }, true],
       [{ handler, slots: 2 }, false],
-      [{ handler, minSpare: 1 }, false],
+      [{ handler, minSpare: 1 }, true],
       [{ handler, kids: 4 }, false],
       [{ handler, overload: 'abrupt' }, false],
       [{ handler, shedAfter: '1s' }, false],

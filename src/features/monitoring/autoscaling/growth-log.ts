@@ -12,7 +12,7 @@ export function logPoolGrowth(server: ServerView): ParentFeature {
       if (event.type !== 'waitingRequests') return
       server.log.warn(
         { event: 'pool.held_back', kids: event.kids },
-        `the pool stays at ${pluralize(event.kids, 'kid')} although many requests are open, because they mostly wait; if they wait for a limit that each kid has for itself, such as its database pool, set minSpare to 1 to add kids`,
+        `the pool stays at ${pluralize(event.kids, 'kid')} although many requests are open, because they mostly wait; if they wait for a limit that each kid has for itself, such as its database pool, raise minSpare to the number of kids that you need, or set slots to that limit`,
       )
     },
     onTick() {

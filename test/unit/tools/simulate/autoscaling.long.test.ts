@@ -26,8 +26,8 @@ async function simulate({ cores, rate, service, seconds }: Load, options = {}) {
   }
 }
 
-/** An explicit `minSpare` keeps Apache's rule. */
-const apache = { minSpare: 1 }
+/** A limit on slots keeps Apache's rule. */
+const apache = { slots: 100 }
 
 test('autoscaling: only blocking requests take an app beyond its CPU cores', async (t) => {
   for (const [service, rate, size] of [
@@ -38,7 +38,7 @@ test('autoscaling: only blocking requests take an app beyond its CPU cores', asy
     const load = { cores: 2, rate, service, seconds: 10 }
     const { sizesFrom, unservedCount } = await simulate(load)
     t.strictSame([Math.max(...sizesFrom(0)), unservedCount], [size, 0], service)
-    t.ok(Math.max(...(await simulate(load, apache)).sizesFrom(0)) > 4, `${service}, with minSpare`)
+    t.ok(Math.max(...(await simulate(load, apache)).sizesFrom(0)) > 4, `${service}, with slots`)
   }
 })
 
@@ -47,6 +47,18 @@ test("autoscaling: a busy app reaches 16 cores at most 2 s later than by Apache'
   const seconds = (await simulate(load)).secondsUntil(16)
   const secondsOfApache = (await simulate(load, apache)).secondsUntil(16)
   t.ok(seconds <= secondsOfApache + 2, `${seconds} s against ${secondsOfApache} s`)
+})
+
+test('autoscaling: minSpare adds its spares to what the load can use, and no more', async (t) => {
+  const load = { cores: 2, rate: 195, service: '10ms cpu', seconds: 10 }
+  for (const [minSpare, size] of [
+    [1, 2],
+    [3, 4],
+    [8, 9],
+  ]) {
+    const { sizesFrom, unservedCount } = await simulate(load, { minSpare })
+    t.strictSame([Math.max(...sizesFrom(0)), unservedCount], [size, 0], `minSpare ${minSpare}`)
+  }
 })
 
 test('autoscaling: a steady load keeps a steady size', async (t) => {
