@@ -389,8 +389,10 @@ function onAcceptFailed(step: Step, kid: Kid, order: Order, code: string): void 
   if (errorClass === 'system') backOffListener(step, listener, code)
   else if (errorClass === 'kid') {
     // An overcommitted or queueing kid has many clients that would have to reconnect, so keep it
-    // running.
-    if (kid.canOvercommit || order.isForRequestQueue) backOffListener(step, listener, code)
+    // running. The same holds for one whose WebSockets have no limit.
+    const mayHaveManyDetached = kid.detached > 0 && step.state.settings.hasNoDetachedLimit
+    if (kid.canOvercommit || order.isForRequestQueue || mayHaveManyDetached)
+      backOffListener(step, listener, code)
     else drainKid(step, kid, `accept failed with ${code}`)
   } else if (code === 'EINVAL') {
     // accept() also returns EINVAL if another kid has shut the listener down. The next turn reads

@@ -16,7 +16,7 @@ export function resolvePolicies(options: Omit<Options, 'policies'>): Policies {
   const hasOneSlotHandlers = serves.kind === 'handler' && slots === 1
   return {
     hasNoSlotLimit,
-    hasNoDetachedLimit: hasNoSlotLimit && !isSet('maxDetached'),
+    hasNoDetachedLimit: isApp && !isSet('maxDetached'),
     growsWithLoad: hasNoSlotLimit,
     stopsAtFullCores: hasOneSlotHandlers && !fixed && !mayShed,
     limitsPoolByMemory: !fixed && !isSet('maxKids'),

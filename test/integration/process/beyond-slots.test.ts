@@ -34,8 +34,8 @@ withServer(
 )
 
 withServer(
-  'app: holds more WebSockets than the default maxDetached',
-  { app, kids: 1 },
+  'app: holds more WebSockets than the default maxDetached, even with a limit on slots',
+  { app, kids: 1, slots: 5 },
   async (t, served) => {
     const upgradeRequest = rawGet('/', 'Connection: Upgrade\r\nUpgrade: a\r\n')
     const sockets = Array.from({ length: 1_010 }, () => served.client({ send: upgradeRequest }))

@@ -75,6 +75,14 @@ testScripts({
       connect 2 clients + turn: unwatch listener0, order kid1 to accept 2; kid1 accepts 2;
       kid1 sends resume seq=2 count=2; turn: watch listener0, spawn kid3`,
   ],
+  'EMFILE: a kid with a slot limit keeps its WebSockets, if those have no limit': [
+    { startKids: 1, maxKids: 1, slots: 2, hasNoDetachedLimit: true },
+    `
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1; kid1 accepts 1;
+      kid1 sends detach seq=1 count=1; turn: watch listener0;
+      connect 1 client + turn: unwatch listener0, order kid1 to accept 1;
+      kid1 failsToAccept code=EMFILE: listenerBackoff code=EMFILE`,
+  ],
   'overcommit: on EMFILE the kid keeps its clients, and the listener backs off': [
     { slots: 2 },
     `

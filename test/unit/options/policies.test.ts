@@ -27,7 +27,7 @@ const servers = [
 /** The only policies that an option's default value changes if it is set, each with the reason. */
 const expectedChanges: Partial<Record<OptionName, (keyof Policies)[]>> = {
   // A limit that the user has set is enforced, even where the default is lenient.
-  slots: ['growsWithLoad', 'hasNoDetachedLimit', 'hasNoSlotLimit', 'suggestsSlots'],
+  slots: ['growsWithLoad', 'hasNoSlotLimit', 'suggestsSlots'],
   maxDetached: ['hasNoDetachedLimit'],
   acceptTimeout: ['killsBlockedKids', 'scalesLateAfter'],
   hangTimeout: ['killsAnyHungKid'],
