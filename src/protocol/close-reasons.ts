@@ -1,9 +1,6 @@
 /** Why a kid asks a client to close a keep-alive connection. Kids count these for the parent. */
 
-/**
- * Operators see these names. A reason's position locates its counter in the scoreboard, so add new
- * ones at the end. kid/runtime/close-reason.ts decides which one applies.
- */
+/** Operators see these names. kid/runtime/close-reason.ts decides which one applies. */
 export const closeReasons = [
   'drain',
   'disabled',

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import {
-  journalOffset,
+  partOffset,
   scoreboardFileSize,
-} from '../../../../src/features/monitoring/scoreboard/entry.js'
+} from '../../../../src/features/monitoring/scoreboard/file-layout.js'
 import { journalCapacity, journalSizeBytes } from '../../../../src/protocol/journal.js'
 import type { Row } from '../row.js'
 import type { Server } from '../server.js'
@@ -60,7 +60,7 @@ export const journalRows: readonly Row[] = [
         Array.from({ length: journalSizeBytes }, () => testBed.randomInt(0, 255)),
       )
       journal.writeUInt16LE(testBed.randomInt(10, 2 * journalCapacity))
-      const entry = readFileSync(file).subarray(0, journalOffset)
+      const entry = readFileSync(file).subarray(0, partOffset.journal)
       writeFileSync(file, Buffer.concat([entry, journal]), { flag: 'r+' })
       const { reason, detail } = await server.waitForEvent('kill')
       assert.match(`${reason}: ${detail}`, /^protocol: its journal /)

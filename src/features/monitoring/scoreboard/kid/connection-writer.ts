@@ -1,26 +1,27 @@
-/** Writes a kid's connection record. */
+/** Counts in a kid's figures how its connections have ended. */
 
 import type { ConnectionOutcome } from '../../../../kid/runtime/connection-outcomes.js'
-import {
-  connectionFieldIndex,
-  connectionRecordBytes,
-  connectionRecordOffset,
-} from '../connection-record.js'
+import { kidFigureIndex } from '../kid-figures.js'
 
-/** `memory` is the kid's scoreboard file. Returns the function that counts a connection. */
+/** Returns the function that counts a connection. */
 export function createConnectionWriter(
-  memory: ArrayBuffer,
+  figures: Float64Array,
   onFailure: () => void,
 ): (outcome: ConnectionOutcome) => void {
-  const fields = new Float64Array(memory, connectionRecordOffset, connectionRecordBytes / 8)
-  const { isUsed, history, lastEndedAt } = connectionFieldIndex
-  fields[isUsed] = 1
+  const { connectionHistory: history, lastConnectionEndedAt } = kidFigureIndex
+  const indexByOutcome = {
+    good: kidFigureIndex.goodConnections,
+    failed: kidFigureIndex.failedConnections,
+    neutral: kidFigureIndex.neutralConnections,
+    abandoned: kidFigureIndex.abandonedConnections,
+  }
+  figures[kidFigureIndex.countsConnections] = 1
   return (outcome) => {
-    const index = connectionFieldIndex[outcome]
-    fields[index] = (fields[index] as number) + 1
+    const index = indexByOutcome[outcome]
+    figures[index] = (figures[index] as number) + 1
     if (outcome === 'abandoned') return
-    fields[history] = (((fields[history] as number) << 1) | Number(outcome === 'failed')) >>> 0
-    fields[lastEndedAt] = Date.now()
+    figures[history] = (((figures[history] as number) << 1) | Number(outcome === 'failed')) >>> 0
+    figures[lastConnectionEndedAt] = Date.now()
     if (outcome === 'failed') onFailure()
   }
 }

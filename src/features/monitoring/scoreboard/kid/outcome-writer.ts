@@ -2,12 +2,12 @@
 
 import type { ObservedRequest } from '../../../../kid/runtime/requests.js'
 import { type CloseReason, closeReasons } from '../../../../protocol/close-reasons.js'
+import { partOffset } from '../file-layout.js'
 import {
   classifyStatus,
   exampleRequestOffset,
   maxExampleLength,
   outcomeFieldIndex,
-  outcomesOffset,
   outcomesSizeBytes,
   type RequestOutcome,
   waitBucketIndex,
@@ -41,8 +41,8 @@ export class OutcomeWriter {
   /** `memory` is the kid's scoreboard file. */
   constructor(memory: ArrayBuffer, onFailure: () => void) {
     this.#onFailure = onFailure
-    this.#numericFields = new Float64Array(memory, outcomesOffset, outcomesSizeBytes / 8)
-    this.#recordBytes = Buffer.from(memory, outcomesOffset, outcomesSizeBytes)
+    this.#numericFields = new Float64Array(memory, partOffset.outcomes, outcomesSizeBytes / 8)
+    this.#recordBytes = Buffer.from(memory, partOffset.outcomes, outcomesSizeBytes)
   }
 
   onRequest(observed: StartedRequest, entryRecordIndex: number): OpenRequest {

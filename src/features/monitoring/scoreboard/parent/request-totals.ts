@@ -2,13 +2,18 @@
 
 import { closeReasons } from '../../../../protocol/close-reasons.js'
 import { durationBucketsMs, findPercentileBucket } from '../../../../protocol/duration-buckets.js'
-import { type ScoreboardEntry, subBucketCount } from '../entry.js'
+import {
+  durationHistogramLength,
+  type ScoreboardEntry,
+  statusClassCount,
+  subBucketCount,
+} from '../entry.js'
 
 export class RequestTotals {
   /** Response counts by status class, from 1xx to 5xx. */
-  countsByStatusClass: number[] = Array(5).fill(0)
+  countsByStatusClass: number[] = Array(statusClassCount).fill(0)
   /** The duration histogram, by sub-bucket. */
-  durationHistogram: number[] = Array(durationBucketsMs.length * subBucketCount + 1).fill(0)
+  durationHistogram: number[] = Array(durationHistogramLength).fill(0)
   /** The total duration in milliseconds. */
   totalDurationMs = 0
   /** By the index of the reason in `closeReasons`. */

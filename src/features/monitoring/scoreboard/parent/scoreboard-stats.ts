@@ -23,7 +23,9 @@ import {
   monotonicOffsetMs,
   readEventLoopRecord,
 } from '../../../../system/event-loop.js'
-import { entrySizeBytes, subBucketCount } from '../entry.js'
+import { toConnectionRecord } from '../connection-record.js'
+import { subBucketCount } from '../entry.js'
+import { partOffset } from '../file-layout.js'
 import type { CanarySampler } from './canary-sampler.js'
 import { addEventLoopSample, type EventLoopHistory } from './event-loops.js'
 import { FailedConnections } from './failed-connections.js'
@@ -94,7 +96,7 @@ export class ScoreboardStats implements StatusSource {
 
   /** Undefined for a kid that does not record its event loop. */
   readEventLoop(kid: number): EventLoopRecord | undefined {
-    const bytes = this.#scoreboard.readBytes(kid, entrySizeBytes, eventLoopRecordBytes)
+    const bytes = this.#scoreboard.readBytes(kid, partOffset.eventLoop, eventLoopRecordBytes)
     return bytes && readEventLoopRecord(bytes)
   }
 
@@ -121,10 +123,11 @@ export class ScoreboardStats implements StatusSource {
 
   kidStats({ number }: KidIdentity): KidStats {
     const { requests, failed } = this.#requestSampler.statsOfKid(number) ?? {}
+    const figures = this.#scoreboard.readFigures(number)
     return {
       eventLoop: this.#eventLoops.get(number)?.report,
       requests,
-      failed: failed ?? this.#scoreboard.readConnections(number)?.failed,
+      failed: failed ?? (figures && toConnectionRecord(figures)?.failed),
       recent: this.#recentFailures.countsOf(number),
     }
   }

@@ -19,29 +19,23 @@ import { monotonicOffsetMs } from '../../../../system/event-loop.js'
 import { hasFacility } from '../../../../system/facilities.js'
 import { openSharedMemory } from '../../../../system/files/shared-memory.js'
 import { readFileSizeLimit } from '../../../../system/processes/proc.js'
+import { type ConnectionRecord, toConnectionRecord } from '../connection-record.js'
+import { entrySizeBytes, readClockStepMs, readEntry, type ScoreboardEntry } from '../entry.js'
 import {
-  type ConnectionRecord,
-  connectionRecordBytes,
-  connectionRecordOffset,
-  readConnectionRecord,
-} from '../connection-record.js'
-import {
-  entrySizeBytes,
-  journalOffset,
-  readClockStepMs,
-  readEntry,
-  type ScoreboardEntry,
+  layoutChecksum,
+  partOffset,
   scoreboardFileSize,
   smallScoreboardFileSize,
-  stackOffset,
-} from '../entry.js'
-import { type OutcomeRecord, outcomesOffset, outcomesSizeBytes, readOutcomes } from '../outcomes.js'
+} from '../file-layout.js'
+import { type KidFigures, kidFiguresSizeBytes, readKidFigures } from '../kid-figures.js'
+import { type OutcomeRecord, outcomesSizeBytes, readOutcomes } from '../outcomes.js'
 import { FailedAndSlowRequests } from './request-records.js'
 import { countResponses, RequestTotals } from './request-totals.js'
 import { describeRunningRequests } from './running-requests.js'
 import { createSlowRequestLog } from './slow-requests.js'
 
-const readBuffer = Buffer.allocUnsafe(entrySizeBytes)
+/** Has room for any part that `readBytes` reads. */
+const readBuffer = Buffer.allocUnsafe(partOffset.journal)
 
 /** Where a kid's entry is. Workers share their primary's file, at higher offsets. */
 interface EntryFile {
@@ -64,7 +58,7 @@ export class Scoreboard implements ParentFeature {
   /** The totals of kids that have exited. */
   readonly #exitedTotals = new RequestTotals()
   #exitedConnections: ConnectionCounts | undefined
-  readonly #partSize = choosePartSize()
+  readonly #sizePerKid = chooseSizePerKid()
 
   constructor(server: ServerView) {
     this.onTick = createSlowRequestLog(server, (kid) => this.readEntry(kid))
@@ -79,13 +73,14 @@ export class Scoreboard implements ParentFeature {
     // Otherwise the parent waits for free slots, or times each request.
     const hasJournal = options.policies.hasNoSlotLimit && options.connectionTimeout === undefined
     const file =
-      workerOf === undefined ? createEntryFile(this.#partSize) : this.#addEntryToFile(workerOf)
+      workerOf === undefined ? createEntryFile(this.#sizePerKid) : this.#addEntryToFile(workerOf)
     if (file === undefined) return undefined
     this.#entryFileByKid.set(number, file)
     if (hasJournal && process.pipes !== undefined) process.pipes.journal = openJournal(file)
     const settings = {
       ...(hasJournal && { hasJournal }),
-      scoreboardSize: this.#partSize,
+      scoreboardSize: this.#sizePerKid,
+      scoreboardLayout: layoutChecksum,
       ...(isPrimary && { sharedWithWorkers: ['scoreboardFd'] }),
     }
     if (workerOf !== undefined)
@@ -99,13 +94,13 @@ export class Scoreboard implements ParentFeature {
     const { fd } = this.#entryFileByKid.get(primary) ?? {}
     if (fd === undefined) return undefined
     const takenFiles = [...this.#entryFileByKid.values()].filter((file) => file.fd === fd)
-    let offset = this.#partSize
-    while (takenFiles.some((file) => file.offset === offset)) offset += this.#partSize
+    let offset = this.#sizePerKid
+    while (takenFiles.some((file) => file.offset === offset)) offset += this.#sizePerKid
     // This extends the file, and clears the entry of an earlier worker. Only a memfd may keep a
     // hole for the stack: on a full disk, a write to it would kill the worker with SIGBUS.
-    const zeros = Buffer.alloc(hasFacility('memfd') ? stackOffset : this.#partSize)
+    const zeros = Buffer.alloc(hasFacility('memfd') ? partOffset.stack : this.#sizePerKid)
     writeSync(fd, zeros, 0, zeros.length, offset)
-    writeSync(fd, zeros, 0, 1, offset + this.#partSize - 1)
+    writeSync(fd, zeros, 0, 1, offset + this.#sizePerKid - 1)
     return { fd, offset }
   }
 
@@ -152,10 +147,16 @@ export class Scoreboard implements ParentFeature {
     return sums
   }
 
+  /** Undefined only if the kid has no file, as a kid in another language. */
+  readFigures(kid: KidNumber): KidFigures | undefined {
+    const bytes = this.readBytes(kid, partOffset.figures, kidFiguresSizeBytes)
+    return bytes && readKidFigures(bytes)
+  }
+
   /** Undefined if the kid records requests instead, or nothing. */
   readConnections(kid: KidNumber): ConnectionRecord | undefined {
-    const bytes = this.readBytes(kid, connectionRecordOffset, connectionRecordBytes)
-    return bytes && readConnectionRecord(bytes)
+    const figures = this.readFigures(kid)
+    return figures && toConnectionRecord(figures)
   }
 
   #addConnectionsTo(
@@ -179,8 +180,10 @@ export class Scoreboard implements ParentFeature {
   /** Reads at most `size` bytes of the part in which a kid writes its stack. Never throws. */
   readStackBytes(kid: KidNumber, size: number): Buffer {
     const file = this.#entryFileByKid.get(kid)
-    const bytes = Buffer.alloc(Math.min(size, this.#partSize - stackOffset))
-    return file !== undefined && readExactly(file, bytes, stackOffset) ? bytes : Buffer.alloc(0)
+    const bytes = Buffer.alloc(Math.min(size, this.#sizePerKid - partOffset.stack))
+    return file !== undefined && readExactly(file, bytes, partOffset.stack)
+      ? bytes
+      : Buffer.alloc(0)
   }
 
   #addEntryTo(kid: KidNumber, sums: RequestTotals): ScoreboardEntry | undefined {
@@ -198,7 +201,7 @@ export class Scoreboard implements ParentFeature {
    * requests.
    */
   readEntry(kid: KidNumber): ScoreboardEntry | undefined {
-    const bytes = this.readBytes(kid, 0, entrySizeBytes)
+    const bytes = this.readBytes(kid, partOffset.entry, entrySizeBytes)
     return bytes && readEntry(bytes)
   }
 
@@ -212,13 +215,13 @@ export class Scoreboard implements ParentFeature {
   }
 
   #readOutcomes(kid: KidNumber): OutcomeRecord | undefined {
-    const bytes = this.readBytes(kid, outcomesOffset, outcomesSizeBytes)
+    const bytes = this.readBytes(kid, partOffset.outcomes, outcomesSizeBytes)
     return bytes && readOutcomes(bytes)
   }
 }
 
 /** Leaves room for a stack only if `ulimit -f` allows that for 256 workers. Stacks need /proc. */
-function choosePartSize(): number {
+function chooseSizePerKid(): number {
   const hasRoom = (readFileSizeLimit() ?? 0) >= 256 * scoreboardFileSize
   return hasRoom ? scoreboardFileSize : smallScoreboardFileSize
 }
@@ -240,6 +243,7 @@ function readExactly({ fd, offset }: EntryFile, target: Uint8Array, from: number
 
 /** The kid's pipes stop reading before its file is closed. */
 function openJournal(file: EntryFile): JournalReader {
-  const read = (target: Uint8Array, from: number) => readExactly(file, target, journalOffset + from)
+  const read = (target: Uint8Array, from: number) =>
+    readExactly(file, target, partOffset.journal + from)
   return new JournalReader({ read, clockOffsetMs: monotonicOffsetMs }, () => performance.now())
 }

@@ -163,7 +163,7 @@ test('scoreboard entry: whatever a kid writes, the parent reads finite numbers a
       fc.uint8Array({ minLength: entrySizeBytes, maxLength: entrySizeBytes }),
       (bytes) => {
         const { memory, read } = createEntry()
-        // Keep the version field, because an entry with another version is not read at all.
+        // Keep `isUsed`, or the entry is not read at all.
         new Uint8Array(memory, 8).set(bytes.subarray(8))
         const {
           countsByStatusClass = [],

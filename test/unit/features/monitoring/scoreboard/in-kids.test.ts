@@ -4,19 +4,22 @@ import { fstatSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer, type ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
+import { readEntry } from '../../../../../src/features/monitoring/scoreboard/entry.js'
 import {
-  entryFileSize,
-  readEntry,
+  layoutChecksum,
+  partOffset,
   scoreboardFileSize,
-} from '../../../../../src/features/monitoring/scoreboard/entry.js'
+} from '../../../../../src/features/monitoring/scoreboard/file-layout.js'
 import { attach } from '../../../../../src/features/monitoring/scoreboard/in-kids.js'
-import {
-  outcomesOffset,
-  readOutcomes,
-} from '../../../../../src/features/monitoring/scoreboard/outcomes.js'
+import { readKidFigures } from '../../../../../src/features/monitoring/scoreboard/kid-figures.js'
+import { readOutcomes } from '../../../../../src/features/monitoring/scoreboard/outcomes.js'
 import { observeRequest } from '../../../../../src/features/serving/http/observed-request.js'
 import { serverHooks } from '../../../../../src/features/serving/http/server/server-hooks.js'
 import type { KidProcess } from '../../../../../src/kid/lifecycle/kid-process.js'
+import {
+  observeConnectionOutcomes,
+  reportConnectionOutcome,
+} from '../../../../../src/kid/runtime/connection-outcomes.js'
 import type { Kid } from '../../../../../src/kid/runtime/handler/handler.js'
 import { requestObservers } from '../../../../../src/kid/runtime/requests.js'
 import { shortTempDirectory } from '../../../../support/harness/addresses.js'
@@ -25,11 +28,12 @@ import { createFakeSlot } from '../../../kid/runtime/fake-slot.js'
 /** Attaches the feature, and takes what it has registered out of this process's globals. */
 function startKid(t: Test, protocol: string, slowAfter?: number) {
   const path = join(shortTempDirectory(t), 'entry')
-  writeFileSync(path, Buffer.alloc(entryFileSize))
+  writeFileSync(path, Buffer.alloc(partOffset.stack))
   const scoreboardFd = openSync(path, 'r+')
   const settings = {
     scoreboardFd,
     scoreboardSize: scoreboardFileSize,
+    scoreboardLayout: layoutChecksum,
     slowAfter,
     serves: { kind: 'handler', protocol },
   }
@@ -82,6 +86,39 @@ test('scoreboard in a kid: a TCP kid records no requests', async (t) => {
   t.strictSame([startKid(t, 'tcp').onServer, startRequest(200)], [undefined, undefined])
 })
 
+test("scoreboard in a kid: a TCP kid's figures are kept after a warm-up", async (t) => {
+  const { feature, path } = startKid(t, 'tcp')
+  t.teardown(() => observeConnectionOutcomes(undefined))
+  for (const outcome of ['failed', 'good', 'good', 'abandoned'] as const)
+    reportConnectionOutcome(outcome)
+  await feature?.warmUp?.({} as never)
+  t.has(readKidFigures(readFileSync(path).subarray(partOffset.figures)), {
+    goodConnections: 2,
+    failedConnections: 1,
+    neutralConnections: 0,
+    abandonedConnections: 1,
+    connectionHistory: 0b100,
+  })
+})
+
+test('scoreboard in a kid: a warm-up resets no other part of the file', async (t) => {
+  const { feature, path } = startKid(t, 'scgi')
+  writeFileSync(path, Buffer.alloc(partOffset.stack, 1), { flag: 'r+' })
+  await feature?.warmUp?.({} as never)
+  const bytes = readFileSync(path)
+  t.notOk(bytes.subarray(partOffset.eventLoop, partOffset.outcomes).includes(0))
+  t.notOk(bytes.subarray(partOffset.outcomes, partOffset.journal).includes(1))
+  t.notOk(bytes.subarray(partOffset.journal).includes(0))
+})
+
+test('scoreboard in a kid: refuses to start if the parent has another layout', async (t) => {
+  for (const scoreboardLayout of [undefined, layoutChecksum + 1])
+    t.throws(() => attach({ startupInfo: { settings: { scoreboardLayout } } } as KidProcess), {
+      name: 'KidError',
+      message: /^the files of preforkd were replaced by another version/,
+    })
+})
+
 test('scoreboard in a kid: a request that ends leaves both records, and the others stay', async (t) => {
   const { read, path } = startKid(t, 'scgi')
   startRequest(200, '/open')
@@ -90,12 +127,12 @@ test('scoreboard in a kid: a request that ends leaves both records, and the othe
     read()?.running.map(({ text }) => text),
     ['GET /open'],
   )
-  t.has(readOutcomes(readFileSync(path).subarray(outcomesOffset)), { received: 2, failed: 1 })
+  t.has(readOutcomes(readFileSync(path).subarray(partOffset.outcomes)), { received: 2, failed: 1 })
 })
 
 test('scoreboard in a kid: counts each keep-alive close under its reason', async (t) => {
   const { parking, path } = startKid(t, 'http')
   for (const reason of ['drain', 'proxyLimit', 'drain'] as const) parking.countClose(reason)
-  const { keepAliveCloses } = readOutcomes(readFileSync(path).subarray(outcomesOffset))
+  const { keepAliveCloses } = readOutcomes(readFileSync(path).subarray(partOffset.outcomes))
   t.strictSame(keepAliveCloses, [2, 0, 0, 0, 0, 0, 0, 0, 1])
 })

@@ -1,21 +1,20 @@
 /** A scoreboard entry in plain memory, with the kid's side and the parent's. */
 
 import {
-  entryFileSize,
   readEntry,
   type ScoreboardEntry,
 } from '../../../../../src/features/monitoring/scoreboard/entry.js'
+import { partOffset } from '../../../../../src/features/monitoring/scoreboard/file-layout.js'
 import { EntryWriter } from '../../../../../src/features/monitoring/scoreboard/kid/entry-writer.js'
 import { OutcomeWriter } from '../../../../../src/features/monitoring/scoreboard/kid/outcome-writer.js'
 import {
   classifyStatus,
-  outcomesOffset,
   readOutcomes,
 } from '../../../../../src/features/monitoring/scoreboard/outcomes.js'
 import { clientClosedStatus } from '../../../../../src/kid/runtime/requests.js'
 
 export class KidEntry {
-  readonly memory = new ArrayBuffer(entryFileSize)
+  readonly memory = new ArrayBuffer(partOffset.journal)
   readonly writer = new EntryWriter(this.memory)
   reportedFailures = 0
   readonly outcomes = new OutcomeWriter(this.memory, () => this.reportedFailures++)
@@ -39,7 +38,7 @@ export class KidEntry {
   }
 
   readWithOutcomes() {
-    return { ...this.read(), outcomes: readOutcomes(Buffer.from(this.memory, outcomesOffset)) }
+    return { ...this.read(), outcomes: readOutcomes(Buffer.from(this.memory, partOffset.outcomes)) }
   }
 
   read(): ScoreboardEntry {

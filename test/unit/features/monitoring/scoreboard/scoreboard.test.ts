@@ -7,6 +7,10 @@ import {
   entrySizeBytes,
   recordsRequests,
 } from '../../../../../src/features/monitoring/scoreboard/entry.js'
+import {
+  layoutChecksum,
+  partOffset,
+} from '../../../../../src/features/monitoring/scoreboard/file-layout.js'
 import { trackRequests } from '../../../../../src/features/monitoring/scoreboard/in-parent.js'
 import { resetRequestCounts } from '../../../../../src/features/monitoring/scoreboard/kid/entry-writer.js'
 import { countResponses } from '../../../../../src/features/monitoring/scoreboard/parent/request-totals.js'
@@ -48,8 +52,12 @@ const identity = (number: number) => ({ number, index: number - 1, pid: 100 + nu
 test("Scoreboard: cluster workers share their primary's file, which closes when the last one exits", async (t) => {
   const { scoreboard, spawn, exit } = setUp(t)
   const { fd, settings } = spawn(1, { isPrimary: true })
-  t.strictSame(settings, { scoreboardSize: 2 ** 20, sharedWithWorkers: ['scoreboardFd'] })
-  t.strictSame(spawn(8).settings, { scoreboardSize: 2 ** 20 })
+  t.strictSame(settings, {
+    scoreboardSize: 2 ** 20,
+    scoreboardLayout: layoutChecksum,
+    sharedWithWorkers: ['scoreboardFd'],
+  })
+  t.strictSame(spawn(8).settings, { scoreboardSize: 2 ** 20, scoreboardLayout: layoutChecksum })
   t.equal(spawn(9, {}, { serves: { kind: 'server' } }).fd, undefined, 'a foreign kid has no file')
   t.equal(spawn(10, { workerOf: 9 }).settings, undefined)
   const spawnWorker = (number: number) => spawn(number, { workerOf: 1 }).settings?.scoreboardOffset
@@ -163,7 +171,7 @@ test("ScoreboardStats: a late ping counts as the kid's event loop delay", async 
     return figures.kidStats(identity(1)).eventLoop?.delay
   }
   t.equal(delayWith(undefined), undefined, 'the kid has recorded nothing yet')
-  writeSync(fd, new Float64Array([500]), 0, 8, entrySizeBytes)
+  writeSync(fd, new Float64Array([500]), 0, 8, partOffset.eventLoop)
   t.equal(delayWith({ timeoutStartedAt: 2_000, isLate: false }), 0)
   t.equal(delayWith({ timeoutStartedAt: 2_000, isLate: true }), 2_000)
   const kids = [1, 2].map(identity).map((kid) => ({ ...kid, ...figures.kidStats(kid) }))
