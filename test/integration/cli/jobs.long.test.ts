@@ -105,9 +105,9 @@ test('listen off: a script that finishes while loading runs once per generation'
     `await new Promise((resolve) => setTimeout(resolve, 200))\n${recordRunSource}`,
   )
   const run = new CliRun(t, ['--listen', 'off', deploy.handler], { cwd: deploy.directory })
-  await run.logged(/^the program has run to its end/)
+  await run.logged(/^the app has run to its end/)
   run.signal('SIGHUP')
-  await run.logged(/^the program has run to its end/, 2)
+  await run.logged(/^the app has run to its end/, 2)
   await run.stop(t)
   t.same(finishedJobs(deploy), ['ran', 'ran'])
 })

@@ -92,7 +92,7 @@ test('listen off: workers come back, and scripts succeed once', async (t) => {
   })
   const scriptChecks = Object.entries(scripts).map(async ([title, [source, runs]]) => {
     const { cli, countRuns } = startJob(t, source)
-    await cli.logged(/^the program has run to its end.*'always'.*'off'/)
+    await cli.logged(/^the app has run to its end.*'always'.*'off'/)
     await cli.stop(t)
     t.equal(countRuns(), runs, `a script that ${title}`)
   })

@@ -37,7 +37,7 @@ test('node:cluster app: reloads between forking and non-forking releases lose no
   await untilGone(...kids.map(({ pid }) => pid))
   await server.meet(2, ofRelease('three'))
   await server.stopTraffic()
-  t.equal(server.run.lines(/^the program forks 3 workers .* clusterPrimary/).length, 3)
+  t.equal(server.run.lines(/^the app forks 3 workers .* clusterPrimary/).length, 3)
   await server.run.stop(t)
   t.strictSame(unexpectedWarnings(server.run.log), [])
 })
@@ -46,7 +46,7 @@ test('node:cluster app: a worker crash at startup fails the reload, even if the 
   const port = await freePorts(2)
   const plan = { port, primaryPort: port + 1, reforks: true, handlesSigterm: true }
   const server = await ForkingServer.ready(t, plan, ['--kids', '4'])
-  await server.run.logged(/^kids is 4, but the program forks 2 workers/)
+  await server.run.logged(/^kids is 4, but the app forks 2 workers/)
   await server.startTraffic()
   await server.startTraffic(port + 1)
   t.match(
@@ -262,7 +262,7 @@ test("node:cluster app: a primary that forks on 'listening' forks once, although
   const primaryPort = await freePorts()
   const plan = { primaryPort, forksWhenListening: true, workers: ['web'] } as const
   const server = await ForkingServer.ready(t, plan, anyPort)
-  t.match((await server.run.logged(/^the program forks/)).msg, /^the program forks 1 worker /)
+  t.match((await server.run.logged(/^the app forks/)).msg, /^the app forks 1 worker /)
   await server.run.logged(/also listens on port .* only if the port or path matches exactly/)
   await server.run.stop(t)
 })

@@ -185,7 +185,7 @@ export class UnitRegistry implements ParentFeature {
     const count = `${workers} ${workers === 1 ? 'worker' : 'workers'}`
     log.info(
       { event: 'cluster.detected', kid: primary.number, workers },
-      `the program forks ${count} with node:cluster, so the app decides their number and is replaced as a whole; for a pool of kids that preforkd sizes and replaces one by one, set clusterPrimary to off`,
+      `the app forks ${count} with node:cluster, so it decides their number and is replaced as a whole; for a pool of kids that preforkd sizes and replaces one by one, set clusterPrimary to off`,
     )
     const options = parent.optionsOfGeneration(generation)
     const { maxKids } = options
@@ -193,7 +193,7 @@ export class UnitRegistry implements ParentFeature {
     if (option !== undefined && maxKids !== workers) {
       log.warn(
         { event: 'cluster.pool_size_ignored' },
-        `${option} is ${maxKids}, but the program forks ${count}: ${option} has no effect, because the app decides their number`,
+        `${option} is ${maxKids}, but the app forks ${count}: ${option} has no effect, because the app decides their number`,
       )
     }
   }

@@ -349,7 +349,7 @@ test('UnitRegistry: logs once that the app, not the kids option, decides the num
       { kids: 3 },
       2,
       [
-        'kids is 3, but the program forks 2 workers: kids has no effect, because the app decides their number',
+        'kids is 3, but the app forks 2 workers: kids has no effect, because the app decides their number',
       ],
     ],
   ] as const) {
