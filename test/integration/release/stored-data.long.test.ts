@@ -1,4 +1,4 @@
-/** A user who has the files in `samples`, which 0.11.0 wrote, goes on with this release. */
+/** A user who has the files in `samples`, which earlier releases wrote, goes on with this one. */
 
 import { execFileSync } from 'node:child_process'
 import { chmodSync, readdirSync, readFileSync, statSync } from 'node:fs'
@@ -17,7 +17,7 @@ const appSource = `require('node:http')
 const browserHeaders = { Referer: 'http://shop.example/', 'User-Agent': 'Mozilla/5.0' }
 
 /** Copies the samples into a new home, with this machine's name and paths, and with free ports. */
-async function restoreSamples(t: Test) {
+async function restoreSamples(t: Test, folder = '.') {
   const account = new Account(t, { 'server.js': appSource, '../blog/server.js': appSource })
   const firstPort = await freePorts(3)
   const adapt = (text: string) =>
@@ -25,9 +25,10 @@ async function restoreSamples(t: Test) {
       .replaceAll('"web1"', JSON.stringify(hostname()))
       .replace(/(?<=PORT\W+)800(\d)/g, (_, offset) => `${firstPort + Number(offset)}`)
       .replace(/\/srv(\/home)?/g, account.home)
-  for (const name of readdirSync(samplePath('.'), { recursive: true, encoding: 'utf8' })) {
-    if (statSync(samplePath(name)).isDirectory()) continue
-    const text = adapt(readFileSync(samplePath(name), 'utf8'))
+  for (const name of readdirSync(samplePath(folder), { recursive: true, encoding: 'utf8' })) {
+    const path = samplePath(join(folder, name))
+    if (statSync(path).isDirectory()) continue
+    const text = adapt(readFileSync(path, 'utf8'))
     account.write(`../${name.replace(/^state/, '.local/state')}`, text)
   }
   execFileSync('chown', ['-R', `${statSync(account.home).uid}`, account.home])
@@ -93,6 +94,22 @@ test('stored data: start NAME repeats the command, takes the pid file and extend
   t.hasStrict(ready, { pid, kids: 2 })
   assertSameFields(t, ready, storedLog.find(isReady))
 })
+
+for (const [release, folder, zone] of [
+  ['0.11.0', '.', 'Europe/Oslo'],
+  ['0.12.0', '0.12.0', 'Asia/Tokyo'],
+]) {
+  test(`stored data: start NAME with a record of ${release} takes TZ from it, or else from the shell`, async (t) => {
+    const { account, read, shopPort } = await restoreSamples(t, folder)
+    const storedLog = read('.local/state/preforkd/logs/shop-796073ab.log')
+    t.match(await account.output(['logs', 'shop', '--json']), storedLog)
+    account.write('server.js', appSource.replace('NODE_ENV', 'TZ'))
+    await account.output(['start', 'shop'], { env: { TZ: 'Europe/Oslo' } })
+    t.equal(await fetchBody(shopPort, '/'), zone)
+    await account.output(['stop', 'shop'])
+    await account.waitUntilEmpty()
+  })
+}
 
 test('stored data: a list starts again, obeys its crontab line and extends its JSON access log', async (t) => {
   const { account, read, blogPort } = await restoreSamples(t)

@@ -1,4 +1,4 @@
-/** Reads the files in `samples`, which 0.11.0 wrote, and checks that no part of them is lost. */
+/** Reads the files in `samples`, which releases wrote, and checks that no part of them is lost. */
 
 import { readdirSync, readFileSync } from 'node:fs'
 import os from 'node:os'
@@ -94,6 +94,33 @@ test('stored data: every setting of a migrated configuration file applies', asyn
     serves: { ...common.serves, args: ['--feed'] },
     isSingle: true,
     env: { PORT: '8002' },
+  })
+})
+
+test('stored data: the records of 0.12.0 are read with every field, including TZ', async (t) => {
+  replaceProperties(t, os, sampleHost)
+  const env = { XDG_STATE_HOME: samplePath('0.12.0/state') }
+  const stored = JSON.parse(
+    readFileSync(samplePath('0.12.0/state/preforkd/servers/shop-796073ab.json'), 'utf8'),
+  )
+  t.equal(stored.command.variables.TZ, 'Asia/Tokyo')
+  t.strictSame(readServerRecords(env), [{ systemd: undefined, ...stored }])
+  t.strictSame(readCommandRecord(env, '/srv/shop'), stored.command)
+})
+
+test('stored data: a configuration file that 0.12.0 has migrated keeps its stopSignal', async (t) => {
+  const file = 'preforkd.config.mjs'
+  const text = readFileSync(samplePath(`0.12.0/blog/${file}`))
+  const cwd = t.testdir({ [file]: text, 'server.js': '' })
+  const { options } = await readConfiguration(parseFlags([]) as ServerFlags, {}, cwd)
+  t.hasStrict(options, {
+    name: 'blog',
+    serves: { path: join(cwd, 'server.js') },
+    maxKids: 2,
+    retryStart: 'on',
+    stopSignal: 'SIGINT',
+    killChildren: 'on',
+    env: { PORT: '8001' },
   })
 })
 
