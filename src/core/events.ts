@@ -188,6 +188,8 @@ export type Event =
    * A new parent now serves the listeners: drain all kids, and leave the backlog to that parent.
    */
   | { type: 'handOver' }
+  /** SIGINT is about to stop the server. */
+  | { type: 'interrupt' }
   /**
    * Begins a stop, or turns a graceful stop into a quick one. `backlogLengths` is as in `turn`, and
    * determines how many connections are still served. With `forbidsSpawns`, no kid is replaced to
@@ -293,8 +295,6 @@ export type Action =
   | { type: 'rebalance'; kid: KidNumber }
   /** The kid should close its idle connections, except those that were used last. */
   | { type: 'trim'; kid: KidNumber }
-  /** The draining kid should wait for its pending work only as long as in a stop. */
-  | { type: 'expedite'; kid: KidNumber }
   /** The kid should leave if it has nothing but idle keep-alive connections. */
   | { type: 'retire'; kid: KidNumber }
   /** The kid is about to be recycled, so it should close each connection after its response. */

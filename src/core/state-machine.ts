@@ -186,6 +186,9 @@ const eventHandlers: {
   },
   handOver: drainAfterHandover,
   shed: onConnectionsShed,
+  interrupt({ state }) {
+    state.shutdown.isInterrupted = true
+  },
   stop: (step, { graceful, backlogLengths, forbidsSpawns }) => {
     beginStop(step, graceful, backlogLengths)
     if (forbidsSpawns) step.state.shutdown.poolSize = 0

@@ -177,6 +177,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       nextSpawnAt: Number.NEGATIVE_INFINITY,
       /** The number of the first kid that is spawned for that. */
       firstReplacement: 0 as KidNumber,
+      /** SIGINT has begun the stop, which may still be delayed. */
+      isInterrupted: false,
       /** A quick stop: open connections are dropped. */
       isQuick: false,
       /** None of the initial kids came up, so the server stopped itself. */

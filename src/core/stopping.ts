@@ -2,7 +2,13 @@
 
 import { tryPredrain } from './kids/predrain.js'
 import { markForReplacement } from './kids/recycling.js'
-import { drainAllKids, markDraining, quitKid, quitTimeoutMs } from './kids/termination.js'
+import {
+  awaitExitOfAllKids,
+  drainAllKids,
+  markDraining,
+  quitKid,
+  quitTimeoutMs,
+} from './kids/termination.js'
 import { unwatchListener } from './listeners/backoff.js'
 import { endOverload } from './listeners/overload.js'
 import { countUnansweredForListener } from './orders/orders.js'
@@ -111,6 +117,7 @@ export function parkServer(step: Step): void {
  */
 export function parkAfterPredrain(step: Step): void {
   const { state } = step
+  awaitExitOfAllKids(state)
   if (state.phase !== 'running') return
   // A primary has a lower number than its workers.
   const [kid] = state.kids.values()

@@ -16,15 +16,35 @@ export interface OrderCommand {
   count: number
 }
 
+/** What the parent knows about a kid's drain, before or during it. A flag never turns off. */
+export interface DrainTerms {
+  /** The server is stopping, so the kid has `stopTimeout` instead of `leaveTimeout`. */
+  readonly isStopping: boolean
+  /**
+   * SIGINT has begun the stop, so the drain calls the app's listeners for that signal. A kid has its
+   * own session, so on exit it forwards the signal to its child processes.
+   */
+  readonly isInterrupted: boolean
+  /** New clients will wait for this kid's exit, so it drains as with `reloadStep: 0`. */
+  readonly isExitAwaited: boolean
+  /** Too many recycled kids wait for their work, so this one gets the limits of a stop. */
+  readonly isExpedited: boolean
+  /**
+   * When the parent kills the kid, and the option behind that, which sets the margins of the drain.
+   * If it is absent, the kid keeps the deadline that it has.
+   */
+  readonly deadline?: { readonly at: number; readonly timeoutMs: number }
+}
+
+/** In the order of their digits in a line. */
+export const drainFlags = ['isStopping', 'isInterrupted', 'isExitAwaited', 'isExpedited'] as const
+
 /**
- * Only for preforkd's own kids: the parent kills this draining kid at the time `at`, in milliseconds
- * of the system's monotonic clock. `timeoutMs` is the option behind that, which sets the margins of
- * the drain. Sent before `leave`, after `leaving`, and whenever the deadline moves.
+ * Only for preforkd's own kids: `terms FLAGS` or `terms FLAGS AT TIMEOUT`, which starts no drain. AT
+ * is in milliseconds of the system's monotonic clock.
  */
-export interface DeadlineCommand {
-  type: 'deadline'
-  at: number
-  timeoutMs: number
+export interface TermsCommand extends DrainTerms {
+  type: 'terms'
 }
 
 /** Only for a kid with a journal: the parent has read all records before number `count`. */
@@ -56,11 +76,6 @@ export interface PredrainCommand {
  *
  * Only for preforkd's own kids:
  *
- * - `interrupt`: SIGINT is stopping the server, so the drain calls the app's listeners for that
- *   signal. A kid has its own session, so on exit it forwards the signal to its child processes.
- * - `hurry`: the server is stopping, so a draining kid has `stopTimeout` instead of `leaveTimeout`.
- * - `awaited`: new clients will wait for this kid's exit, so drain as with `reloadStep: 0`.
- * - `expedite`: too many recycled kids wait for their work, so give it the limits of a stop.
  * - `proceed`: no old kid serves any more, so do not wait for the app to open the old kids' ports.
  * - `rebalance`: close the connection after each of the next few responses, so that a canary gets
  *   its share of the requests, or a surplus kid runs empty.
@@ -74,9 +89,9 @@ export interface PredrainCommand {
  *   found in `heap` statuses, and stop it.
  */
 const oneWordCommands = [
-  ...(['leave', 'pressure', 'ping', 'report', 'room', 'unpark', 'interrupt'] as const),
-  ...(['closing', 'hurry', 'awaited', 'rebalance', 'trim', 'retire', 'lifo', 'fifo'] as const),
-  ...(['finish', 'expire', 'expedite', 'proceed', 'sample', 'profile', 'unsample'] as const),
+  ...(['leave', 'pressure', 'ping', 'report', 'room', 'unpark'] as const),
+  ...(['closing', 'rebalance', 'trim', 'retire', 'lifo', 'fifo'] as const),
+  ...(['finish', 'expire', 'proceed', 'sample', 'profile', 'unsample'] as const),
 ] as const
 
 export type HeapCommand = 'sample' | 'profile' | 'unsample'
@@ -84,7 +99,7 @@ export type HeapCommand = 'sample' | 'profile' | 'unsample'
 /** A command from the parent to a kid. */
 export type Command =
   | OrderCommand
-  | DeadlineCommand
+  | TermsCommand
   | PredrainCommand
   | ReadCommand
   | { type: (typeof oneWordCommands)[number] }
@@ -102,12 +117,7 @@ export function parseCommand(line: string): Command | { type: 'unknown' } {
       listener >= 0 ? readNumber(line, lastFieldEndOffset + 1, MAX_CONNECTION_COUNT) : -1
     if (count >= 1 && lastFieldEndOffset === line.length) return { type, seq, listener, count }
   }
-  if (line.startsWith('deadline ')) {
-    const at = readNumber(line, 'deadline '.length, MAX_SEQ)
-    const timeoutMs = at >= 0 ? readNumber(line, lastFieldEndOffset + 1, MAX_SEQ) : -1
-    if (timeoutMs >= 0 && lastFieldEndOffset === line.length)
-      return { type: 'deadline', at, timeoutMs }
-  }
+  if (line.startsWith('terms ')) return parseTerms(line) ?? { type: 'unknown' }
   if (line.startsWith('predrain ')) {
     const timeoutMs = readNumber(line, 'predrain '.length, MAX_SEQ)
     if (timeoutMs >= 0 && lastFieldEndOffset === line.length) return { type: 'predrain', timeoutMs }
@@ -119,6 +129,25 @@ export function parseCommand(line: string): Command | { type: 'unknown' } {
   return { type: oneWordCommands.find((word) => word === line) ?? 'unknown' }
 }
 
+function parseTerms(line: string): TermsCommand | undefined {
+  const digits = /^terms ([01]{4})( |$)/.exec(line)?.[1]
+  if (digits === undefined) return undefined
+  const flags = Object.fromEntries(drainFlags.map((flag, index) => [flag, digits[index] === '1']))
+  const terms = { type: 'terms', ...flags } as TermsCommand
+  const flagsEndOffset = 'terms '.length + digits.length
+  if (flagsEndOffset === line.length) return terms
+  const at = readNumber(line, flagsEndOffset + 1, MAX_SEQ)
+  const timeoutMs = at >= 0 ? readNumber(line, lastFieldEndOffset + 1, MAX_SEQ) : -1
+  const isValid = timeoutMs >= 0 && lastFieldEndOffset === line.length
+  return isValid ? { ...terms, deadline: { at, timeoutMs } } : undefined
+}
+
+function formatTerms({ deadline, ...flags }: DrainTerms): string {
+  const digits = drainFlags.map((flag) => Number(flags[flag])).join('')
+  if (deadline === undefined) return `terms ${digits}\n`
+  return `terms ${digits} ${checkRange(deadline.at, 0, MAX_SEQ)} ${checkRange(deadline.timeoutMs, 0, MAX_SEQ)}\n`
+}
+
 function orderTypeOf(line: string): OrderCommand['type'] | undefined {
   if (line.startsWith('accept ')) return 'accept'
   if (line.startsWith('next ')) return 'next'
@@ -127,8 +156,7 @@ function orderTypeOf(line: string): OrderCommand['type'] | undefined {
 
 /** Formats a command as a line. Throws InternalError for a number that is out of range. */
 export function formatCommand(command: Command): string {
-  if (command.type === 'deadline')
-    return `deadline ${checkRange(command.at, 0, MAX_SEQ)} ${checkRange(command.timeoutMs, 0, MAX_SEQ)}\n`
+  if (command.type === 'terms') return formatTerms(command)
   if (command.type === 'predrain') return `predrain ${checkRange(command.timeoutMs, 0, MAX_SEQ)}\n`
   if (command.type === 'read') return `read ${checkRange(command.count, 0, maxJournalCount)}\n`
   if (!('seq' in command)) return `${command.type}\n`

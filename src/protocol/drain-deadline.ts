@@ -24,7 +24,7 @@ interface QueueDrain {
 /**
  * In the kernel's backlog these requests would have survived a reload. So a replaced kid gets more
  * time while its queue shrinks, up to ten times `leaveTimeout`, and never past a stop's deadline.
- * A kid applies this itself only if its parent sends no `deadline`.
+ * A kid applies this itself only if its parent has sent no deadline.
  */
 export function extendDrainDeadline(drain: QueueDrain): number {
   const { startedAt, deadline, queueShrankAt, leaveTimeout, stopBy } = drain

@@ -211,8 +211,6 @@ export function newKid(
     /** When the kid was last sent `room`, and whether it was sent `unpark`. */
     roomSentAt: -never,
     unparkSent: false,
-    /** Whether the kid was sent `expedite`: see recycled-drains.ts. */
-    wasExpedited: false,
     /** When the kid was last sent `retire`: see retirement.ts. */
     retireSentAt: undefined as number | undefined,
     /** Since when the kid has declined `retire` although it has no connections. */
@@ -263,6 +261,15 @@ export function newKid(
     mayPredrain: settings.runsApp,
     /** Whether the kid has reported, while it was starting, that its app listens for SIGTERM. */
     hasShutdownCode: false,
+    /**
+     * `leaveTimeout` when the drain began, because that of a later reload does not apply. Without
+     * it, the kid is sent no deadline.
+     */
+    drainTimeoutMs: undefined as number | undefined,
+    /** No new kid starts until this one has exited. */
+    isExitAwaited: false,
+    /** Too many recycled kids wait for their work: see recycled-drains.ts. */
+    isExpedited: false,
     /** A memory shortage has set `deadline`, so no option or queue extends it. */
     isMemoryNeeded: false,
     /** The kid missed `readyTimeout` and was sent `leave` before being killed. */

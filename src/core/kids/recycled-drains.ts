@@ -18,10 +18,7 @@ export function limitKidsAwaitingWork(step: Step): void {
       kid.stage === 'leaving' &&
       kid.generation === generations.current &&
       countOpenConnections(kid) === 0 &&
-      !kid.wasExpedited,
+      !kid.isExpedited,
   )
-  for (const kid of waitingKids.slice(0, -settings.maxKids)) {
-    kid.wasExpedited = true
-    step.effects.push({ type: 'expedite', kid: kid.number })
-  }
+  for (const kid of waitingKids.slice(0, -settings.maxKids)) kid.isExpedited = true
 }

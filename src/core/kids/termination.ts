@@ -58,6 +58,8 @@ export function markDraining(
   if (kid.stage !== 'leaving') {
     enterStage(step, kid, 'leaving')
     kid.deadline = Number.POSITIVE_INFINITY
+    // A kid that is still starting has no clients. Without shutdown code, it exits at once.
+    if (hasBeenUp(kid) || kid.hasShutdownCode) kid.drainTimeoutMs = step.state.settings.leaveTimeout
   }
   for (const worker of workersOf(step.state, kid)) {
     drainKid(step, worker)
@@ -161,6 +163,11 @@ function hasShutdownCode(state: State, kid: Kid): boolean {
 /** Drains all kids, when the server stops, parks or hands over. */
 export function drainAllKids(step: Step): void {
   for (const kid of step.state.kids.values()) drainKidPromptly(step, kid)
+}
+
+/** Records that no new kid will start until the present ones have exited. */
+export function awaitExitOfAllKids({ kids }: State): void {
+  for (const kid of kids.values()) kid.isExitAwaited = true
 }
 
 /** Removes a reaped kid whose last status lines have been read, and counts its lost connections. */

@@ -10,7 +10,7 @@ import { lowestFreeIndex } from '../kids/pool-indexes.js'
 import { hasReachedLimit, isBetweenRecycledKids } from '../kids/recycling.js'
 import { minSpawnBackoffMs } from '../kids/restart-budget.js'
 import { addKid } from '../kids/stages.js'
-import { drainKid, drainKidPromptly } from '../kids/termination.js'
+import { awaitExitOfAllKids, drainKid, drainKidPromptly } from '../kids/termination.js'
 import type { CoreSettings } from '../settings.js'
 import { mayHaveBacklog, type State } from '../state.js'
 import { isDueOrScheduleTurn, type Step, scheduleTurn } from '../step.js'
@@ -71,6 +71,7 @@ export function onReload(
   { settings, check, drainsFirst = false }: Event & { type: 'reload' },
 ): void {
   const { state, now, effects } = step
+  if (drainsFirst) awaitExitOfAllKids(state)
   abortCanary(step, 'another reload has begun')
   const requestedMs = check?.durationMs ?? 0
   const durationMs = rolloutStrategyOf(settings).runsCanaryBesideOldKids ? requestedMs : 0

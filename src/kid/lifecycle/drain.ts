@@ -1,6 +1,6 @@
 /** The graceful shutdown of a kid: polls it, and performs what drain-rules decides. */
 
-import type { DeadlineCommand } from '../../protocol/commands.js'
+import type { DrainTerms } from '../../protocol/commands.js'
 import { monotonicOffsetMs } from '../../system/event-loop.js'
 import { runInFreshContext, runOnEmptyStack } from '../runtime/handler/fresh-context.js'
 import type { Connection } from '../runtime/loop/connection.js'
@@ -110,28 +110,28 @@ export class DrainSequence {
     })
   }
 
-  /** The server stops, so `stopTimeout` applies from now on, also to a kid that already drains. */
-  applyStopTimeout(): void {
-    if (this.isStopping) return
-    applyStopTimeout(this.#state, performance.now())
-    this.#reason = 'drain'
-    if (this.hasStarted) this.#terminateDetached()
-  }
-
-  applyParentDeadline({ at, timeoutMs }: DeadlineCommand): void {
-    const previousDeadline = this.#state.killDeadline
-    applyParentDeadline(this.#state, at - monotonicOffsetMs, timeoutMs)
-    if (this.hasStarted && this.#state.killDeadline < previousDeadline) this.#terminateDetached()
-  }
-
-  /** No successor can start until this kid has exited. */
-  markExitAwaited(): void {
-    this.#state.isExitAwaited = true
-  }
-
-  /** Too many recycled kids wait for their work. */
-  expedite(): void {
-    this.#state.isExpedited = true
+  /** Applies the parent's terms, also to a drain that has started. They may repeat. */
+  applyTerms({
+    isStopping,
+    isInterrupted,
+    isExitAwaited,
+    isExpedited,
+    deadline,
+  }: DrainTerms): void {
+    const state = this.#state
+    const previousDeadline = state.killDeadline
+    const isNewStop = isStopping && !state.isStopping
+    // `predrain` sets this flag too.
+    state.isExitAwaited ||= isExitAwaited
+    state.isExpedited = isExpedited
+    if (isInterrupted) this.shutdownSignal.onInterrupt()
+    if (isNewStop) {
+      applyStopTimeout(state, performance.now())
+      this.#reason = 'drain'
+    }
+    if (deadline) applyParentDeadline(state, deadline.at - monotonicOffsetMs, deadline.timeoutMs)
+    if (this.hasStarted && (isNewStop || state.killDeadline < previousDeadline))
+      this.#terminateDetached()
   }
 
   /** A quick stop: drops all connections, and skips every step but teardown. */

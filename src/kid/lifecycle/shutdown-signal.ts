@@ -11,7 +11,7 @@ import { describePendingCount, type PendingItem } from './drain-rules/pending-it
 /** The listener for signals that only the parent handles. */
 export const ignoreSignal = () => {}
 
-/** A SIGINT that reaches a kid this long before the parent's `interrupt` was sent to both. */
+/** A SIGINT that reaches a kid this long before the parent's `isInterrupted` was sent to both. */
 const sameSigintWindowMs = 1_000
 
 type ListenerChoice = [signal: 'SIGTERM' | 'SIGINT', kidListener: () => void]
@@ -60,7 +60,7 @@ export class ShutdownSignal {
   }
 
   /**
-   * Handles `interrupt`. Supervisors such as pm2 signal the kids too, and the app's listeners must
+   * The parent got SIGINT. Supervisors such as pm2 signal the kids too, and the app's listeners must
    * not run again: many take a second SIGINT as the order to exit at once.
    */
   onInterrupt(): void {

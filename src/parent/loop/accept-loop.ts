@@ -3,7 +3,7 @@
  */
 
 import { findOverdueKids } from '../../core/deadlines.js'
-import type { Event } from '../../core/events.js'
+import type { Effect, Event } from '../../core/events.js'
 import type { KidNumber } from '../../core/id-types.js'
 import { countOpenConnections } from '../../core/kids/kid-record.js'
 import type { CoreSettings } from '../../core/settings.js'
@@ -74,6 +74,9 @@ export abstract class AcceptLoop extends ActionsHost {
 
   /** Called before the core handles an event. */
   protected beforeStep(_event: Event, _now: number): void {}
+
+  /** Called after the core has handled an event, before the effects are performed. */
+  protected beforeEffects(_event: Event, _effects: readonly Effect[]): void {}
 
   /** Called when the server has stopped. Notifications about dead kids may still follow. */
   protected end(): void {
@@ -196,6 +199,8 @@ export abstract class AcceptLoop extends ActionsHost {
 
   #runStep(event: Event, now: number): void {
     this.beforeStep(event, now)
-    for (const effect of this.step(this.state, event, now)) this.actions.performEffect(effect)
+    const effects = this.step(this.state, event, now)
+    this.beforeEffects(event, effects)
+    for (const effect of effects) this.actions.performEffect(effect)
   }
 }

@@ -44,9 +44,6 @@ export abstract class ActionsHost {
 
   /** Called just before a kid is killed. */
   beforeKill(_kid: KidNumber): void {}
-
-  /** Called just before a kid is asked to drain. */
-  beforeLeave(_kid: KidNumber): void {}
 }
 
 /** The handler for each type of action. */
@@ -121,10 +118,7 @@ export class ActionExecutor {
     watch: ({ listener }) => this.#listenerWatchers[listener]?.start(),
     unwatch: ({ listener }) => this.#listenerWatchers[listener]?.stop(),
     spawn: (numbers) => this.#spawnKid({ ...numbers, number: numbers.kid }),
-    leave: ({ kid }) => {
-      this.#parent.beforeLeave(kid)
-      this.#reportIfSendFailed(kid, this.#processes.get(kid)?.drain())
-    },
+    leave: ({ kid }) => this.#reportIfSendFailed(kid, this.#processes.get(kid)?.drain()),
     ping: (command) => this.#sendCommandAwaitingReply(command.kid, command),
     report: (command) => this.#sendCommandAwaitingReply(command.kid, command),
     pressure: (command) => void this.#sendCommand(command.kid, command),
@@ -136,7 +130,6 @@ export class ActionExecutor {
     retire: (command) => void this.#sendCommand(command.kid, command),
     finish: (command) => void this.#sendCommand(command.kid, command),
     predrain: (command) => void this.#sendCommand(command.kid, command),
-    expedite: (command) => void this.#sendCommand(command.kid, command),
     expire: (command) => void this.#sendCommand(command.kid, command),
     closing: (command) => void this.#sendCommand(command.kid, command),
     unpark: (command) => {

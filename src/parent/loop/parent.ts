@@ -1,6 +1,6 @@
 /** The parent: connects the accept loop with the server's options, releases and features. */
 
-import type { CanaryCheck, Event } from '../../core/events.js'
+import type { CanaryCheck, Effect, Event } from '../../core/events.js'
 import type { KidNumber, ListenerNumber } from '../../core/id-types.js'
 import { maxShedPerTurn } from '../../core/listeners/overload.js'
 import { isFrozenUntilReload } from '../../core/pool/freeze.js'
@@ -16,7 +16,7 @@ import type { KidProcess } from '../kids/kid-process.js'
 import type { KidIdentifiers } from '../kids/spawn/kid-spec.js'
 import type { Release } from '../kids/spawn/release.js'
 import { AcceptLoop } from './accept-loop.js'
-import { DrainDeadlineSender } from './drain-deadlines.js'
+import { DrainTermsSender } from './drain-terms.js'
 import type { KidActivity, ServerFeatures } from './features.js'
 import { pingSilentKids } from './liveness.js'
 import type { ParentEvents } from './parent-events.js'
@@ -42,7 +42,7 @@ export class Parent extends AcceptLoop implements ParentView {
   readonly #callbacks: ParentEvents
   readonly #features: ServerFeatures
   readonly #detectPause = createPauseDetector(tickIntervalMs, readTimeScale())
-  readonly #drainDeadlines = new DrainDeadlineSender(this.state, (command, kid) =>
+  readonly #drainTerms = new DrainTermsSender(this.state, (command, kid) =>
     this.#sendToOwnKid(command, kid),
   )
   #nextMemoryCheckAt = Number.NEGATIVE_INFINITY
@@ -92,7 +92,6 @@ export class Parent extends AcceptLoop implements ParentView {
     // Add the release before the step that spawns kids. If the core refuses the reload, it stays
     // unused.
     this.releases.add(this.state, release)
-    if (drainsFirst) this.sendCommand('awaited')
     this.dispatch({ type: 'reload', settings, check, drainsFirst })
   }
 
@@ -117,22 +116,19 @@ export class Parent extends AcceptLoop implements ParentView {
       this.dispatch({ type: 'freeze', thawsOnStart })
   }
 
-  /**
-   * Sends a command (see commands.ts) to all of our own kids, or to `only`. In a stop, call this
-   * before the `stop` event.
-   */
-  sendCommand(
-    type: 'interrupt' | 'closing' | 'hurry' | 'awaited' | 'proceed' | HeapCommand,
-    only?: KidNumber,
-  ): void {
+  /** Sends a command (see commands.ts) to all of our own kids, or to `only`. */
+  sendCommand(type: 'closing' | 'proceed' | HeapCommand, only?: KidNumber): void {
     for (const kid of only === undefined ? this.state.kids.keys() : [only])
       this.#sendToOwnKid({ type }, kid)
   }
 
-  #sendToOwnKid(command: Command, number: KidNumber): void {
+  /** Returns whether the kid has a process. */
+  #sendToOwnKid(command: Command, number: KidNumber): boolean {
     const kid = this.state.kids.get(number)
+    const process = this.actions.processOf(number)
     if (kid !== undefined && usesBuiltinKid(this.optionsOfGeneration(kid.generation).serves))
-      this.actions.processOf(number)?.pipes?.send(formatCommand(command))
+      process?.pipes?.send(formatCommand(command))
+    return process !== undefined
   }
 
   /** Pings the kids now, to find out which are blocked: see liveness.ts. */
@@ -234,11 +230,6 @@ export class Parent extends AcceptLoop implements ParentView {
     this.#features.processActivity?.sampleKid(kid)
   }
 
-  override beforeLeave(kid: KidNumber): void {
-    this.#drainDeadlines.addKid(kid)
-    this.#drainDeadlines.sendChange(kid)
-  }
-
   mayBeInDebugger(generation: number): boolean {
     return this.optionsOfGeneration(generation).inspectKids !== undefined
   }
@@ -249,16 +240,17 @@ export class Parent extends AcceptLoop implements ParentView {
 
   protected override beforeStep(event: Event, now: number): void {
     this.#features.timings?.beforeStep(this.state, event, now)
-    if (event.type === 'stop') this.#drainDeadlines.isStopping = true
-    else if (event.type === 'status' && event.status.type === 'leaving')
-      this.#drainDeadlines.addKid(event.kid)
     // A reload drains a kid for its memory, so it must not act on an outdated reading.
     if (event.type === 'reload' || (this.state.rollout !== undefined && isKidUpOrGone(event)))
       this.#nextMemoryCheckAt = Number.NEGATIVE_INFINITY
   }
 
+  /** A drain reads its terms in its first tick, so they precede the command that starts it. */
+  protected override beforeEffects(event: Event, effects: readonly Effect[]): void {
+    if (event.type === 'turn' || effects.some(startsDrain)) this.#drainTerms.sendChanges()
+  }
+
   protected override prepareTurn(now: number): void {
-    this.#drainDeadlines.sendChanges()
     if (now < this.#nextMemoryCheckAt) return
     const memory = this.#features.memory?.readMemory()
     // Until the first kid is up, the size of a kid is unknown. So check again in every turn.
@@ -286,6 +278,10 @@ export class Parent extends AcceptLoop implements ParentView {
     this.actions.lingeringClose.closeAll()
     closeKidFiles(this.files)
   }
+}
+
+function startsDrain({ type }: Effect): boolean {
+  return type === 'leave' || type === 'quit'
 }
 
 function isKidUpOrGone(event: Event): boolean {

@@ -100,7 +100,7 @@ export class ServerLifecycle {
   #stage: LifecycleStage = 'new'
   /** Whether `start` has resolved, even if a stop had begun by then. */
   #hasStarted = false
-  /** Whether SIGINT has begun the stop. */
+  /** Whether SIGINT has begun the stop, perhaps before there was a parent. */
   #isInterrupted = false
   /** Set by fatal errors. */
   #skipsStopDelay = false
@@ -264,7 +264,7 @@ export class ServerLifecycle {
   /** Handles SIGINT, just before the server is stopped. */
   onInterrupt(): void {
     this.#isInterrupted = true
-    this.parent?.sendCommand('interrupt')
+    this.parent?.dispatch({ type: 'interrupt' })
   }
 
   /** Leaves the listeners to a new parent that is up, then drains the kids and stops. */
@@ -301,9 +301,7 @@ export class ServerLifecycle {
     // A unit is the whole pool, and comes up as a whole, workers first.
     const isComplete = record !== undefined && isInClusterUnit(record)
     if (record?.unit === undefined || this.#upKidCount === 0) this.#upKidCount++
-    if (this.#isInterrupted) this.parent?.sendCommand('interrupt', kid)
     if (this.#stage === 'stopDelay') this.parent?.sendCommand('closing', kid)
-    if (this.parent?.state.phase === 'draining') this.parent.sendCommand('hurry', kid)
     if (isComplete || this.#hasReadyTimeoutPassed || this.#upKidCount >= this.options.startKids)
       this.ready.settle()
   }
@@ -385,6 +383,7 @@ export class ServerLifecycle {
     this.parent = parent
     for (const feature of this.features.hooks) feature.beforeFirstSpawn?.()
     parent.start()
+    if (this.#isInterrupted) parent.dispatch({ type: 'interrupt' })
     if (this.options.startKids === 0) this.ready.settle()
     // No run is part of the start, so no exit needs to be held back for its error.
     if (this.options.schedule !== undefined) this.startupExits.onKidUp()
@@ -453,7 +452,6 @@ export class ServerLifecycle {
     if ([...parent.state.kids.values()].some(({ stage }) => stage === 'pending'))
       this.socketPlaceholders.create()
     if (this.isStopRequested) this.features.oldParent?.requestStop(graceful)
-    parent.sendCommand('hurry')
     parent.stop(graceful, this.#failure instanceof KidStopError)
     this.#logStopProgress()
   }

@@ -46,6 +46,9 @@ const ignoredFields = new Set([
   'enlargesPool',
   // It matters only after a failure, and these kids have none.
   'previouslyUsedAt',
+  // Only the terms of a drain depend on them, and these kids get none.
+  'drainTimeoutMs',
+  'isExitAwaited',
   // A record's position already identifies it.
   'number',
 ])

@@ -12,6 +12,7 @@ import { takePoolSnapshot } from '../../../src/core/pool-snapshot.js'
 import { rolloutChangingPool } from '../../../src/core/rollout/rollout-record.js'
 import { needsBacklogLength, type State } from '../../../src/core/state.js'
 import { cloneState } from './clone.js'
+import { drainTermsViolations } from './drain-terms-invariants.js'
 import { keepAliveViolations } from './keep-alive-invariants.js'
 import { predrainViolations } from './predrain-invariants.js'
 import { isAllowedStatus } from './protocol-oracle.js'
@@ -260,6 +261,7 @@ export function stepViolations(
   if (event.type === 'turn') violations.push(...retirementViolations(before, effects, after))
   violations.push(...movedClientsViolations(before, effects, after))
   violations.push(...recyclingViolations(before, effects, after))
+  violations.push(...drainTermsViolations(before, effects, after))
   violations.push(...predrainViolations(before, event, now, effects, after))
   violations.push(...keepAliveViolations(before, event, now, effects, after))
   if (event.type === 'status') violations.push(...statusViolations(before, event, effects, after))

@@ -2,17 +2,19 @@
 
 import { test } from 'tap'
 import type { CoreSettings } from '../../../src/core/settings.js'
-import { ofType, Scenario } from './scenario.js'
+import { Scenario } from './scenario.js'
 
 function startPool(changes: Partial<CoreSettings> = {}): Scenario {
   return Scenario.ready({ startKids: 2, minKids: 2, maxKids: 2, runsHandler: true, ...changes })
 }
 
-/** Lets the new kids come up. Returns the kids that were sent `expedite` meanwhile. */
+/** Lets the new kids come up. Returns the kids that were expedited meanwhile. */
 function settle(scenario: Scenario): number[] {
-  const effects = scenario.advance(1_000)
+  const candidates = [...scenario.state.kids.values()].filter(({ isExpedited }) => !isExpedited)
+  scenario.advance(1_000)
   for (const kid of scenario.kidsInState('pending')) scenario.receiveLine(kid, 'idle 1')
-  return ofType([...effects, ...scenario.advance(1_000)], 'expedite').map(({ kid }) => kid)
+  scenario.advance(1_000)
+  return candidates.filter(({ isExpedited }) => isExpedited).map(({ number }) => number)
 }
 
 function recycleInTurn(scenario: Scenario, kids: readonly number[]): number[][] {

@@ -7,7 +7,6 @@ type EffectNames = Partial<Record<Effect['type'], string>>
 /** The commands to a kid, which are written as `send leave to kid1`. */
 const commandNames: EffectNames = {
   closing: 'closeAfterResponses',
-  expedite: 'expediteWork',
   expire: 'maxAgeExpired',
   fifo: 'fifo',
   finish: 'finishBeforeRecycling',

@@ -69,7 +69,6 @@ test('ActionExecutor: a command that cannot be written causes an `unsent` event 
   const dispatchedEvents: unknown[] = []
   const host = {
     listeners: [],
-    beforeLeave: () => {},
     dispatch: (event: unknown) => void dispatchedEvents.push(event),
   }
   const callbacks = { onEffect: ({ type }: { type: string }) => void dispatchedEvents.push(type) }

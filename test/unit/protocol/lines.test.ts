@@ -86,18 +86,16 @@ const arbitraryStatus: fc.Arbitrary<Status> = fc.oneof(
 /** The commands without arguments. */
 const bareCommands = [
   ...(['leave', 'pressure', 'ping', 'report', 'room'] as const),
-  ...([
-    'unpark',
-    'interrupt',
-    'closing',
-    'hurry',
-    'awaited',
-    'rebalance',
-    'retire',
-    'lifo',
-    'fifo',
-  ] as const),
+  ...(['unpark', 'closing', 'rebalance', 'retire', 'lifo', 'fifo'] as const),
 ]
+
+const termsFields = {
+  type: fc.constant('terms' as const),
+  isStopping: fc.boolean(),
+  isInterrupted: fc.boolean(),
+  isExitAwaited: fc.boolean(),
+  isExpedited: fc.boolean(),
+}
 
 const arbitraryCommand = fc.oneof(
   arbitraryRecord({
@@ -106,7 +104,11 @@ const arbitraryCommand = fc.oneof(
     listener: countFromZero,
     count: countFromOne,
   }),
-  arbitraryRecord({ type: fc.constant('deadline'), at: arbitrarySeq, timeoutMs: arbitrarySeq }),
+  arbitraryRecord(termsFields),
+  arbitraryRecord({
+    ...termsFields,
+    deadline: arbitraryRecord({ at: arbitrarySeq, timeoutMs: arbitrarySeq }),
+  }),
   ...bareCommands.map((type) => arbitraryRecord({ type: fc.constant(type) })),
 )
 
@@ -321,6 +323,13 @@ t.test('parseCommand: returns `unknown` for an unknown or malformed command', as
     'other 1 0 1',
     'accept 1/ 0 1',
     'accept 1: 0 1',
+    'terms',
+    'terms 100',
+    'terms 10001',
+    'terms 1002',
+    'terms 1000 ',
+    'terms 1000 5',
+    'terms 1000 5 6 7',
   ]) {
     t.strictSame(parseCommand(line), { type: 'unknown' }, line)
   }

@@ -10,6 +10,12 @@ import type { ScriptContext } from './scripted-kid.js'
 const beforeSignal = ['end']
 const afterSignal = ['finish within 5000', 'teardown', 'exit hook', 'close']
 const shutdown = [...beforeSignal, ...afterSignal]
+const [stopping, interrupted, awaited, expedited] = [
+  'terms 1000',
+  'terms 0100',
+  'terms 0010',
+  'terms 0001',
+]
 
 test('kid commands: pressure, rebalance, closing, unpark and report each take effect', async (t) => {
   const kid = await startKid(t, {
@@ -46,7 +52,7 @@ test('kid drain: takes no more orders, and exits after its last connection', asy
   })
   const client = await kid.accept()
   await kid.connect()
-  t.strictSame(await kid.ask('hurry'), [])
+  t.strictSame(await kid.ask(stopping), [])
   t.strictSame(await kid.ask('leave\nleave\naccept 2 0 1'), ['abort', 'accepted 2 0'])
   client.end()
   t.strictSame(await kid.exit(), { status: 0, lines: ['done 1 1', ...shutdown], stderr: '' })
@@ -79,7 +85,7 @@ test('kid drain: the kid reports its reason once, and passes it to detached conn
   }
 })
 
-test('kid drain: the `hurry` command shortens the deadline, and never extends it', async (t) => {
+test('kid drain: a stop shortens the deadline, and never extends it', async (t) => {
   const script = ({ kid, print }: ScriptContext) =>
     kid.handle.onPressure(() => {
       // In units of 100 s, so that the speed of the machine does not matter.
@@ -93,22 +99,22 @@ test('kid drain: the `hurry` command shortens the deadline, and never extends it
   ] as const) {
     const kid = await startKid(t, { script, settings: { leaveTimeout } })
     await kid.accept()
-    t.strictSame(await kid.ask('leave\npressure\nhurry\npressure'), [before, after])
+    t.strictSame(await kid.ask(`leave\npressure\n${stopping}\npressure`), [before, after])
   }
 })
 
-test("kid drain: the parent's `deadline` replaces the kid's own, before and during the drain", async (t) => {
+test("kid drain: the parent's deadline replaces the kid's own, before and during the drain", async (t) => {
   const script = ({ kid, print }: ScriptContext) =>
     kid.handle.onPressure(() =>
       print(Math.round((kid.drain.deadlines.signal - performance.now()) / 100_000)),
     )
   const deadlineIn = (ms: number) =>
-    `deadline ${Math.round(monotonicOffsetMs + performance.now() + ms)} ${ms}`
+    `terms 0000 ${Math.round(monotonicOffsetMs + performance.now() + ms)} ${ms}`
   for (const [commands, expected] of [
     [[deadlineIn(900_000), 'leave'], '9'],
     [[deadlineIn(100_000), 'leave'], '1'],
     [['leave', deadlineIn(900_000)], '9'],
-    [[deadlineIn(900_000), 'leave', 'hurry'], '9'],
+    [[deadlineIn(900_000), 'leave', stopping], '9'],
   ] as const) {
     const kid = await startKid(t, { script, settings: { leaveTimeout: 300_000 } })
     await kid.accept()
@@ -116,15 +122,17 @@ test("kid drain: the parent's `deadline` replaces the kid's own, before and duri
   }
 })
 
-test('kid drain: after the `awaited` command, raw connections delay the exit only briefly', async (t) => {
+test('kid drain: raw connections delay an awaited or expedited exit only briefly', async (t) => {
   const script = ({ kid, print }: ScriptContext) =>
     kid.handle.onPressure(() => {
       const { raw, signal } = kid.drain.deadlines
       print(raw < signal ? 'brief' : 'full')
     })
-  const kid = await startKid(t, { script, settings: { leaveTimeout: 900_000 } })
-  await kid.accept()
-  t.strictSame(await kid.ask('leave\npressure\nawaited\npressure'), ['full', 'brief'])
+  for (const terms of [awaited, expedited]) {
+    const kid = await startKid(t, { script, settings: { leaveTimeout: 900_000 } })
+    await kid.accept()
+    t.strictSame(await kid.ask(`leave\npressure\n${terms}\npressure`), ['full', 'brief'], terms)
+  }
 })
 
 test('kid exit: finished connections are reported even if the handler calls process.exit()', async (t) => {
@@ -403,7 +411,7 @@ test('quick stop: drops all connections, and runs only teardown and the exit hoo
   const quickShutdown = ['finish within 500', 'teardown', 'exit hook', 'close quickly']
   const kid = await startKid(t, { script: watchStop })
   for (let i = 0; i < 3; i++) await kid.accept()
-  await kid.ask('interrupt')
+  await kid.ask(interrupted)
   kid.child.kill('SIGQUIT')
   const dropped = ['quit', 'quit', 'destroy 1', 'destroy 2', 'destroy 3']
   t.strictSame((await kid.exit()).lines, ['kill 0 SIGINT', 'abort', ...dropped, ...quickShutdown])
@@ -417,11 +425,11 @@ test('quick stop: does not wait for a teardown that hangs', async (t) => {
   t.strictSame(await kid.exit(), { status: 0, lines: ['finish within 500'], stderr: '' })
 })
 
-test('`interrupt` command: an exiting kid sends SIGINT to its process group, but a worker does not', async (t) => {
+test('stop by SIGINT: an exiting kid sends SIGINT to its process group, but a worker does not', async (t) => {
   for (const [command, settings, lastLine] of [
-    ['interrupt\nleave', {}, 'kill 0 SIGINT'],
+    [`${interrupted}\nleave`, {}, 'kill 0 SIGINT'],
     ['leave', {}, 'close'],
-    ['interrupt\nleave', { primaryPid: process.pid }, 'close'],
+    [`${interrupted}\nleave`, { primaryPid: process.pid }, 'close'],
   ] as const) {
     const kid = await startKid(t, { script: watchStop, settings })
     kid.send(command)

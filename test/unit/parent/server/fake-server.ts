@@ -38,9 +38,8 @@ export function outcomeOf(promise: Promise<unknown>): Promise<string> {
 }
 
 export class FakeKid {
-  /** The commands and signals that it has received, without pings and deadlines. */
+  /** The commands and signals that it has received, without pings and the times of deadlines. */
   readonly received: string[] = []
-  readonly deadlines: string[] = []
   /** Whether it stays after `leave`, as if it had connections to finish. */
   isBusy = false
   /** What it has printed. As with real pipes, this is complete only some turns after its exit. */
@@ -100,8 +99,7 @@ export class FakeKid {
     const text = buffer.toString('latin1', 0, Math.max(0, read(fd, buffer)))
     for (const command of text.match(/.+/g) ?? []) {
       if (command === 'ping') this.send('pong')
-      else if (command.startsWith('deadline ')) this.deadlines.push(command)
-      else this.received.push(command)
+      else this.received.push(command.replace(/^(terms \d+) \d+/, '$1 AT'))
       if (command === 'leave' && !this.isBusy) this.exit({ code: 0 })
     }
   }

@@ -37,7 +37,7 @@ test("lifecycle: calls and awaits the features' hooks in order, and leaves no ti
     'opened, begin, ready, event ready',
     'event stop, close, closed',
   ])
-  t.strictSame(fake.kid(1).received, ['hurry', 'leave'])
+  t.strictSame(fake.kid(1).received, ['terms 1000 AT 30000', 'leave'])
   t.strictSame([server.state, fake.clock.timerCount], ['stopped', 0])
 })
 
@@ -190,7 +190,7 @@ test('stopDelay: holds after SIGINT, of which a kid that starts meanwhile learns
   void fake.server.stop()
   fake.server.resize(1)
   await fake.advance(999)
-  for (const { received } of fake.kids) t.strictSame(received, ['interrupt', 'closing'])
+  for (const { received } of fake.kids) t.strictSame(received, ['closing', 'terms 0100'])
   t.strictSame([fake.kids.length, fake.server.state], [2, 'stopDelay'])
   await fake.advance(1)
   t.equal(fake.server.state, 'stopped')
@@ -261,12 +261,26 @@ test('lifecycle: a stop closes shed connections and the files that kids are star
   )
 })
 
+test('drain terms: precede a `leave` outside a turn, and follow the `leaving` of a kid', async (t) => {
+  const fake = createFakeServer(t, { kids: 2 })
+  await fake.start()
+  fake.kid(2).send('leaving recycle')
+  await settle()
+  fake.parent.dispatch({ type: 'park' })
+  await settle()
+  t.strictSame(
+    [fake.kid(1).received, fake.kid(2).received],
+    [['terms 0000 AT 30000', 'leave'], ['terms 0000 AT 30000']],
+  )
+  fake.kid(2).exit({ code: 0 })
+})
+
 test('lifecycle: a kid in another language gets `leave`, but no preforkd-specific commands', async (t) => {
   const fake = createFakeServer(t, { handler: undefined, kid: 'kid' })
   await fake.start()
   fake.server.onInterrupt()
   await fake.server.stop()
-  t.strictSame([fake.kid(1).received, fake.kid(1).deadlines], [['leave'], []])
+  t.strictSame(fake.kid(1).received, ['leave'])
 })
 
 test("addListener: an app's listener gets the next number, keeps its own, or reuses a closed one's", async (t) => {

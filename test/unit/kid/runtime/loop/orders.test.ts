@@ -38,9 +38,9 @@ test('accept order: ECONNABORTED is retried, and other errors are reported to th
 
 test('kid commands: ping is answered, unknown ones are ignored, and the others are passed on', async (t) => {
   const kid = new TestKid()
-  kid.send('ping\nfrom a newer release\npressure\nhurry')
+  kid.send('ping\nfrom a newer release\npressure\nproceed')
   t.equal(kid.take(), 'pong')
-  t.strictSame(kid.commands, ['pressure', 'hurry'])
+  t.strictSame(kid.commands, ['pressure', 'proceed'])
   t.equal(kid.io.timers.size, 0, 'a ping does not wake the kid a second time')
 })
 
