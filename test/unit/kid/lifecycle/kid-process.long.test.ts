@@ -213,7 +213,8 @@ const signalCases: Record<string, [KidOptions, ...lines: string[]]> = {
   ],
   'a listener that never finishes is given up': [
     {
-      settings: { stopTimeout: 10_000, leaveTimeout: 20 },
+      // The app is closed before the signal, and that step is given up too at the deadline.
+      settings: { stopTimeout: 10_000, leaveTimeout: 1_000 },
       script: () => process.on('SIGTERM', () => setInterval(Date, 1_000)),
     },
   ],
