@@ -124,18 +124,15 @@ export interface ParentFeature extends KidResourceFactory {
   close?(): void | Promise<void>
 }
 
-/**
- * The hooks that only notify a feature. An exception in one is logged, and serving goes on. Each
- * comes with the name that the log line has always had for it.
- */
+/** The hooks that only notify a feature. An exception in one is logged, and serving goes on. */
 export const notificationHooks = [
-  ['onReady', 'ready'],
-  ['onKidExit', 'ended'],
-  ['onEvent', 'onEvent'],
-  ['onTick', 'onTick'],
-  ['getKidActivity', 'getKidActivity'],
-  ['onReloadEnded', 'reloaded'],
-] as const satisfies readonly (readonly [keyof ParentFeature, string])[]
+  'onReady',
+  'onKidExit',
+  'onEvent',
+  'onTick',
+  'getKidActivity',
+  'onReloadEnded',
+] as const satisfies readonly (keyof ParentFeature)[]
 
 /** A server's features: their hooks, and the collaborators that the base server calls by name. */
 export interface ServerFeatures {

@@ -153,9 +153,9 @@ test('an exception in a feature, or a rejection in a listener, is logged and ser
   await fake.advance(11_000)
   t.has(fake.server.status().kids, [{ number: 2, label: '' }])
   t.strictSame(fake.lines.filter((line) => line.includes(' failed')).sort(), [
-    "error: a feature's ended failed",
     "error: a feature's getKidActivity failed",
     "error: a feature's getKidActivity failed, and 2 more times since the last report",
+    "error: a feature's onKidExit failed",
     "error: a feature's onTick failed",
     "error: a feature's onTick failed, and 9 more times since the last report",
     "error: a listener of 'gone' failed",
