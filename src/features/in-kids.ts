@@ -23,7 +23,10 @@ export const inKids: readonly FeatureEntry[] = [
   [({ inheritsStdout }) => !!inheritsStdout, () => import('./monitoring/logs/flush-stdout.js')],
   [({ dataFd }) => dataFd !== undefined, () => import('./serving/data/in-kids.js')],
   [({ preload }) => preload !== 'off', () => import('./serving/handlers/warm-up.js')],
-  [({ loadedFd }) => loadedFd !== undefined, () => import('./operations/watch/in-kids.js')],
+  [
+    ({ notificationTypes = [] }) => notificationTypes.includes('fileLoaded'),
+    () => import('./operations/watch/in-kids.js'),
+  ],
   [
     ({ descendantsPipes }) => descendantsPipes !== undefined,
     () => import('./operations/kill-children/in-kids.js'),

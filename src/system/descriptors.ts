@@ -206,6 +206,11 @@ export function isReadable(fd: number): boolean {
   return binding.pollIn(fd) > 0
 }
 
+/** Whether a short write would return at once, if only with an error. Never blocks or throws. */
+export function isWritable(fd: number): boolean {
+  return binding.pollFor(fd, binding.POLLOUT, 0) > 0
+}
+
 export type PeerState = 'open' | 'ended' | 'gone'
 
 /**

@@ -164,8 +164,7 @@ export function createAdminInterface(
         takeSample()
       }, sampleIntervalMs).unref()
     },
-    createKidResource: ({ identifiers }) =>
-      collector.drainCuts.createKidResource(identifiers.number),
+    createKidResource: ({ identifiers }) => collector.drainCuts.createKidResource(identifiers),
     onKidExit: (kid, exit, ending) => collector.recordExit(kid, exit, ending),
     onReady() {
       if (isNewParent) recordUpgrade('completed')

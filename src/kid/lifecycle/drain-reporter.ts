@@ -1,6 +1,7 @@
 /** Logs what a drain waits for, and what its steps have left unfinished. */
 
 import { pluralize } from '../../common/format.js'
+import { maxDrainCutLength } from '../../protocol/notifications.js'
 import { isPast } from './drain-rules/deadlines.js'
 import type { DrainFacts } from './drain-rules/facts.js'
 import { canFinishInTime, isRequestWork, type PendingItem } from './drain-rules/pending-items.js'
@@ -31,7 +32,7 @@ export class DrainReporter {
     this.#facts = facts
   }
 
-  /** The parent finds these lines by their fields, for `preforkd stop` and `reload`. */
+  /** Also sends the text to the parent, for `preforkd stop` and `reload`. */
   logUnfinishedWork(
     drainStep: LoggedStep,
     pending: readonly PendingItem[],
@@ -47,16 +48,13 @@ export class DrainReporter {
     const cut = known.reduce((sum, { count }) => sum + count, 0)
     const hint = advice.length === 0 ? '' : ` (${advice.join('; ')})`
     const details = `step "${drainStep}" is over${hint}; pending: ${listNames(known)}`
-    if (drainStep === 'wait for work')
-      this.#kid.handle.log.warn(
-        { event: 'preforkd.shutdown.work_unfinished', cut, drainStep },
-        `the ${this.#kid.runsApp ? 'app' : 'handler'} has unfinished background work: ${details}`,
-      )
-    else
-      this.#kid.handle.log.warn(
-        { event: 'preforkd.shutdown.timed_out', cut, drainStep },
-        `the shutdown is out of time: ${details}`,
-      )
+    const isWork = drainStep === 'wait for work'
+    const event = isWork ? 'preforkd.shutdown.work_unfinished' : 'preforkd.shutdown.timed_out'
+    const message = isWork
+      ? `the ${this.#kid.runsApp ? 'app' : 'handler'} has unfinished background work: ${details}`
+      : `the shutdown is out of time: ${details}`
+    this.#kid.notifications.send({ type: 'drainCut', message: message.slice(0, maxDrainCutLength) })
+    this.#kid.handle.log.warn({ event, cut, drainStep }, message)
   }
 
   /** The intervals, loops and child processes that would have kept plain `node` running. */

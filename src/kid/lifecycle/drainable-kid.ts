@@ -3,6 +3,7 @@
 import type { LogEvent } from '../../common/log-events.js'
 import type { Status } from '../../protocol/statuses.js'
 import type { Loop } from '../runtime/loop/loop.js'
+import type { NotificationWriter } from '../runtime/notification-writer.js'
 import type { PendingItem } from './drain-rules/pending-items.js'
 import type { ConnectionHolder } from './draining-connections.js'
 import type { KidFeature, KidService, TrackedWork } from './feature.js'
@@ -10,6 +11,7 @@ import type { SignalledKid } from './shutdown-signal.js'
 
 export interface DrainableKid extends SignalledKid, ConnectionHolder {
   readonly loop: Loop
+  readonly notifications: NotificationWriter
   readonly features: readonly KidFeature[]
   readonly service: KidService | undefined
   readonly startupWork: TrackedWork | undefined

@@ -1,7 +1,7 @@
 /** The parent's handle on one kid: its process, its pipes and its output, from spawn to reaping. */
 
 import { performance } from 'node:perf_hooks'
-import { kidTraitsOf } from '../../options/serve-target.js'
+import { kidTraitsOf, usesBuiltinKid } from '../../options/serve-target.js'
 import { formatCommand } from '../../protocol/commands.js'
 import { openGuardedPipe, openPipe as openPlainPipe } from '../../system/descriptors.js'
 import { identityOf } from '../../system/processes/identity.js'
@@ -9,6 +9,7 @@ import { ChildProcesses } from './child-processes.js'
 import { CpuStarvation } from './cpu-starvation.js'
 import { KidOutput, type OutputLine } from './kid-output.js'
 import { KidPipes, type PipeEvents } from './kid-pipes.js'
+import { NotificationPipe } from './notification-pipe.js'
 import type { OutputPipe } from './output-pipe.js'
 import type { KidResource } from './spawn/kid-resource.js'
 import type { KidSpec } from './spawn/kid-spec.js'
@@ -42,8 +43,8 @@ export interface KidEvents extends PipeEvents {
   /** Reports the pid of a kid that was started through a `KidLauncher`. */
   onSpawned?(pid: number): void
   /**
-   * The process is dead or was given up on. All its statuses have been delivered. Called once; only
-   * output may follow.
+   * The process is dead or was given up on. All its statuses and notifications have been
+   * delivered. Called once; only output may follow.
    */
   onExit(end: KidExit): void
   onOutputLine(line: OutputLine): void
@@ -82,6 +83,8 @@ export class KidProcess {
   readonly cpuStarvation = new CpuStarvation(() => this.pid, this.spawnedAt)
   /** The command and status pipes; undefined for a server that takes no commands. */
   readonly pipes: KidPipes | undefined
+  /** Undefined for a foreign kid, or if no feature needs its notifications. */
+  readonly notifications: NotificationPipe | undefined
   readonly #callbacks: KidEvents
   readonly #process: RunningProcess | undefined
   /** The output, the pipes, and the parts that features add. */
@@ -119,12 +122,18 @@ export class KidProcess {
       this.#childProcesses = new ChildProcesses(() => this.pid)
       this.#resources.push(this.#childProcesses)
     }
+    const onViolation = (detail: string) => on.onProtocolViolation(detail)
     try {
       if (kidTraitsOf(options.serves).takesOrders) {
         this.pipes = new KidPipes(on, openPipe)
         this.#resources.push(this.pipes)
         for (const factory of factories)
           this.#resources.push(factory.createKidResource?.(spec, this, openPipe) ?? {})
+      }
+      const handlers = this.#resources.flatMap((each) => each.notificationHandlers ?? [])
+      if (handlers.length > 0 && usesBuiltinKid(options.serves)) {
+        this.notifications = new NotificationPipe(handlers, onViolation, openPipe)
+        this.#resources.push(this.notifications)
       }
     } catch (error) {
       for (const resource of this.#resources) resource.onSpawnFailed?.()
@@ -135,7 +144,7 @@ export class KidProcess {
         onSpawned: (pid: number) => on.onSpawned?.(pid),
         onExit: (end: KidExit) =>
           this.#reportExit({ wasRequested: this.#isRequestedExit(end), ...end }),
-        onViolation: (detail: string) => on.onProtocolViolation(detail),
+        onViolation,
       }
       this.#process =
         launcher?.launch(spec, this.#resources, events) ??

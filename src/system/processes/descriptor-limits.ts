@@ -12,16 +12,16 @@ export const { descriptorLimit } = binding
  */
 
 /**
- * The parent's descriptors per kid: command and status pipes, stdout, stderr and the pidfd. An
- * access log adds one, and messages add two.
+ * The parent's descriptors per kid: command, status and notification pipes, stdout, stderr, the
+ * scoreboard and the pidfd. An access log adds one, and messages add two.
  */
-const minDescriptorsPerKid = 6
+const minDescriptorsPerKid = 7
 
 /** The parent's own descriptors: 20 for Node.js, the log, the pid file, and 6 during a spawn. */
 const parentOwnDescriptors = 40
 
 /**
- * A kid's own descriptors: 16 for Node.js, stdio, its two pipes, and a few for loading the handler.
+ * A kid's own descriptors: 16 for Node.js, stdio, its pipes, and a few for loading the handler.
  */
 const kidOwnDescriptors = 32
 
@@ -29,7 +29,7 @@ const kidOwnDescriptors = 32
  * Measured: with fewer descriptors, a one-kid server does not start, or `preforkd ctl` gets no
  * response. Where Node.js uses io_uring, as 22 and later do, it needs up to three more.
  */
-const minDescriptors = { server: 36, ctl: 21 } as const
+const minDescriptors = { server: 38, ctl: 21 } as const
 
 /**
  * Fails early, instead of later with an obscure error.
@@ -51,17 +51,16 @@ interface DescriptorDemand {
   readonly slots: number
   readonly listen: readonly unknown[]
   readonly accessLog?: string | undefined
-  readonly watch?: readonly string[] | undefined
   readonly messages?: 'on' | 'off'
 }
 
 /** A startup warning if the pool may run out of descriptors; otherwise undefined. */
 export function descriptorsWarning(
-  { maxKids, slots, listen, accessLog, watch, messages }: DescriptorDemand,
+  { maxKids, slots, listen, accessLog, messages }: DescriptorDemand,
   limit = descriptorLimit(),
 ): string | undefined {
-  const pipes = [accessLog, watch].filter((option) => option !== undefined).length
-  const perKid = minDescriptorsPerKid + pipes + (messages === 'on' ? 2 : 0)
+  const perKid =
+    minDescriptorsPerKid + (accessLog === undefined ? 0 : 1) + (messages === 'on' ? 2 : 0)
   const remedy = 'raise it (ulimit -n, or LimitNOFILE= in systemd)'
   const neededByParent = parentOwnDescriptors + listen.length + perKid * maxKids
   if (neededByParent > limit) {

@@ -37,14 +37,14 @@ test('CLI: with too few descriptors, one sentence names the limit to raise', asy
     const { status, stderr, stdout } = await runInShell(t, `ulimit -n ${limit}; preforkd ${call}`)
     t.equal(
       stderr,
-      `preforkd: starting a server failed with EMFILE (this process may open only ${limit} files, but needs at least 36; raise the limit with ulimit -n, or LimitNOFILE= in systemd)\n`,
+      `preforkd: starting a server failed with EMFILE (this process may open only ${limit} files, but needs at least 38; raise the limit with ulimit -n, or LimitNOFILE= in systemd)\n`,
     )
     t.equal(status, 1)
     t.equal(stdout, '')
   }
   const enoughFdsResult = await runInShell(
     t,
-    `ulimit -n ${usesIoUring ? 39 : 36}; preforkd --check --handler '${handler}'`,
+    `ulimit -n ${usesIoUring ? 41 : 38}; preforkd --check --handler '${handler}'`,
   )
   t.equal(enoughFdsResult.status, 0, enoughFdsResult.stderr)
 })

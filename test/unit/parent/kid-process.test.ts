@@ -1,5 +1,6 @@
 /** Tests how KidProcess reports a kid's exit, and a failed spawn. */
 
+import { writeSync } from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type Test, test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
@@ -66,21 +67,27 @@ test('KidProcess: a failed spawn is reported asynchronously, as an exit without 
 /** Prepares a kid whose launcher starts no process. `calls` has the hooks of a feature's part. */
 function prepareFakeKid(
   given: PreforkerOptions,
-  { lacksFds = false, fails = false, canSignal = true } = {},
+  { lacksFds = false, fails = false, canSignal = true, notifies = false } = {},
 ) {
   const options = parseOptions(given)
   const identifiers = { number: 7, index: 0, generation: 1 }
   const spec = { options, release: pinRelease(options), listeners: [], identifiers, files: [] }
-  const { open, countOpenEnds } = trackPipes(2)
+  const { open, countOpenEnds } = trackPipes(notifies ? 3 : 2)
   const calls: string[] = []
   const exits: KidExit[] = []
   const hooks = ['start', 'onSpawnFailed', 'stopReading', 'onReaped', 'end']
   const part: KidResource = Object.fromEntries(hooks.map((name) => [name, () => calls.push(name)]))
+  const notificationHandlers = {
+    appFinished: () => calls.push(`appFinished, ${exits.length} exits`),
+  }
+  if (notifies) Object.assign(part, { notificationHandlers })
   let launchEvents: LaunchEvents | undefined
   const launcher = {
     output: { shareWithWorker: () => ({}) } as KidOutput,
     open,
-    launch(_spec: unknown, _parts: unknown, on: LaunchEvents) {
+    launch(_spec: unknown, parts: KidResource[], on: LaunchEvents) {
+      const fd = parts.at(-1)?.fds?.notificationFd
+      if (fd !== undefined) writeSync(fd, '{"type":"appFinished"}\n')
       if (fails) throw new Error('no launcher')
       launchEvents = on
       const signal = (name: string) => canSignal && calls.push(name) > 0
@@ -180,5 +187,25 @@ test('KidProcess: killChildren finds processes that started just before a leave 
     exit()
     await kid.flushOutput()
     t.strictSame(child.signals, expected)
+  }
+})
+
+test("KidProcess: delivers a killed kid's notifications before its exit", async (t) => {
+  const { create, exit, calls, countOpenEnds } = prepareFakeKid(
+    { handler: 'h.js' },
+    { notifies: true },
+  )
+  create().stopReading()
+  exit()
+  t.strictSame([calls.at(-1), countOpenEnds()], ['appFinished, 0 exits', 0])
+})
+
+test('KidProcess: a kid has no notification pipe if it is foreign, or nobody handles any', async (t) => {
+  for (const { create, exit } of [
+    prepareFakeKid({ kid: 'kid' }, { notifies: true }),
+    prepareFakeKid({ handler: 'h.js' }),
+  ]) {
+    t.equal(create().notifications, undefined)
+    exit()
   }
 })

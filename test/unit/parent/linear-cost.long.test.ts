@@ -4,13 +4,13 @@
  */
 
 import { test } from 'tap'
+import { readLines } from '../../../src/features/monitoring/access-log/parent/line-pipe.js'
 import { AggregatedMetrics } from '../../../src/features/monitoring/metrics/aggregated-metrics.js'
 import { InspectorNotices } from '../../../src/features/monitoring/stacks/inspector-notices.js'
-import { parseLoadedFile } from '../../../src/features/operations/watch/loaded-files.js'
 import { encodeFrame, FrameReader } from '../../../src/features/serving/messages/ipc/frames.js'
 import { Store } from '../../../src/features/serving/messages/parent/store.js'
 import { KidOutput } from '../../../src/parent/kids/kid-output.js'
-import { readLines } from '../../../src/parent/kids/line-pipe.js'
+import { NotificationPipe } from '../../../src/parent/kids/notification-pipe.js'
 import { outputLogLine } from '../../../src/parent/reporting/output-record.js'
 import { LineSplitter } from '../../../src/protocol/line-splitter.js'
 import { parseStatus } from '../../../src/protocol/statuses.js'
@@ -39,7 +39,8 @@ const hostileFragments = [
   'done 1 1\n',
   'Debugger listening on ws://127.0.0.1:',
   'Debugger listening on ',
-  'file:///%2f\n',
+  '{\n',
+  '{"type":"drainCut"}\n',
   '/../',
 ]
 
@@ -52,10 +53,15 @@ const parserByChannel: Readonly<Record<string, (text: string) => unknown>> = {
   // Start with a control character, because clean input skips the sanitizer.
   'the pipe of the access log': (text) =>
     readLines(() => {}).onBytes(Buffer.from(`\x01${text}\n`, 'latin1')),
-  'the pipe of loaded files': (text) =>
-    readLines((lines) => lines.split('\n').forEach(parseLoadedFile)).onBytes(
-      Buffer.from(text, 'latin1'),
-    ),
+  'the notification pipe': (text) => {
+    const pipe = new NotificationPipe([], () => {}, openPipe)
+    const bytes = Buffer.from(text, 'latin1')
+    for (let at = 0; at < bytes.length; at += 4_096) {
+      write(pipe.fds.notificationFd, bytes.subarray(at, at + 4_096))
+      pipe.readPending()
+    }
+    pipe.onSpawnFailed()
+  },
   output: async (text) => {
     const output = new KidOutput((line) => outputLogLine(1, line, undefined), openPipe)
     output.releaseWithheldLines()

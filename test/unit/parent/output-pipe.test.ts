@@ -1,8 +1,11 @@
 /** Tests how fast the parent reads a kid's output, and that it closes the pipe in every case. */
 
 import { type Test, test } from 'tap'
+import {
+  openLinePipe,
+  readLines,
+} from '../../../src/features/monitoring/access-log/parent/line-pipe.js'
 import { LeftoverPipes, maxLeftoverPipes } from '../../../src/parent/kids/leftover-pipes.js'
-import { openLinePipe, readLines } from '../../../src/parent/kids/line-pipe.js'
 import {
   eofTimeoutMs,
   type OutputEvents,
@@ -175,7 +178,7 @@ test('LeftoverPipes: beyond the limit, the oldest open pipe is closed and report
 
 test('line pipe: an abandoned pipe is closed at both ends', async (t) => {
   const { open, countOpenEnds } = trackPipes()
-  openLinePipe('fd', () => {}, open).onSpawnFailed?.()
+  openLinePipe(() => {}, open).onSpawnFailed?.()
   t.equal(countOpenEnds(), 0)
 })
 

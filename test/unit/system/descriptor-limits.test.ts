@@ -15,17 +15,17 @@ const demand = { maxKids: 16, slots: 1, listen: ['one'] }
 
 test('descriptorsWarning: none if the pool fits', async (t) => {
   t.equal(descriptorsWarning(demand, 1024), undefined)
-  t.equal(descriptorsWarning(demand, 137), undefined, '40, one for the listener, 96 for the kids')
+  t.equal(descriptorsWarning(demand, 153), undefined, '40, one for the listener, 112 for the kids')
   t.equal(descriptorsWarning({ ...demand, maxKids: 65_535 }, Number.POSITIVE_INFINITY), undefined)
 })
 
 test('descriptorsWarning: names the option that exceeds the limit, and a remedy', async (t) => {
   t.equal(
-    descriptorsWarning(demand, 136),
-    'maxKids (16) needs 137 descriptors in the parent, 6 for each kid, but the limit is 136: raise it (ulimit -n, or LimitNOFILE= in systemd) or lower maxKids',
+    descriptorsWarning(demand, 152),
+    'maxKids (16) needs 153 descriptors in the parent, 7 for each kid, but the limit is 152: raise it (ulimit -n, or LimitNOFILE= in systemd) or lower maxKids',
   )
-  t.match(descriptorsWarning({ ...demand, listen: ['one', 'two'] }, 137), /needs 138 descriptors/)
-  t.match(descriptorsWarning({ ...demand, messages: 'on' }, 168), /needs 169 .*, 8 for each kid/)
+  t.match(descriptorsWarning({ ...demand, listen: ['one', 'two'] }, 153), /needs 154 descriptors/)
+  t.match(descriptorsWarning({ ...demand, messages: 'on' }, 184), /needs 185 .*, 9 for each kid/)
   t.equal(
     descriptorsWarning({ ...demand, slots: 1000 }, 1024),
     'slots (1000) needs 1033 descriptors in each kid, but the limit is 1024: raise it (ulimit -n, or LimitNOFILE= in systemd) or lower slots',
@@ -41,9 +41,8 @@ test("descriptorLimit: is this process's soft limit, which Node.js raised to the
   t.equal(descriptorLimit(), Number(soft))
 })
 
-test('descriptorsWarning: counts the pipe of each feature, and allows an exact fit', async (t) => {
-  t.match(descriptorsWarning({ ...demand, accessLog: '-' }, 137), /, 7 for each kid/)
-  t.match(descriptorsWarning({ ...demand, accessLog: '-', watch: [] }, 137), /, 8 for each kid/)
+test('descriptorsWarning: counts the pipe of the access log, and allows an exact fit', async (t) => {
+  t.match(descriptorsWarning({ ...demand, accessLog: '-' }, 153), /, 8 for each kid/)
   t.equal(descriptorsWarning({ ...demand, slots: 1000 }, 1033), undefined)
 })
 
@@ -59,7 +58,7 @@ test('maxParkedPerKid: is maxParked, limited by the descriptors that the slots l
   t.equal(maxParkedPerKid(10_000, kid, 128), 1)
 })
 
-test('assertEnoughDescriptors: a server needs 36 descriptors, and ctl 21', async (t) => {
+test('assertEnoughDescriptors: a server needs 38 descriptors, and ctl 21', async (t) => {
   t.doesNotThrow(() => assertEnoughDescriptors('server'))
   // The module binds the addon's function when it is loaded, so this needs another copy.
   const modules = new URL('../../../.tap/src/system/', import.meta.url).href
@@ -69,7 +68,7 @@ test('assertEnoughDescriptors: a server needs 36 descriptors, and ctl 21', async
   })
   const copy = await import(`${modules}processes/descriptor-limits.js`)
   for (const [purpose, name, needed] of [
-    ['server', 'a server', 36],
+    ['server', 'a server', 38],
     ['ctl', 'preforkd ctl', 21],
   ] as const) {
     limit = needed

@@ -3,16 +3,12 @@
 import { pluralize } from '../../../common/format.js'
 import { sanitizeLine } from '../../../parent/kids/sanitize.js'
 import type { KidResource } from '../../../parent/kids/spawn/kid-resource.js'
+import type { KidIdentifiers } from '../../../parent/kids/spawn/kid-spec.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { getKidLogInfo } from '../../../parent/server/status.js'
 
-/** A kid's output is untrusted, so both the list and each entry are bounded. */
+/** A kid may send any number. */
 const maxRecordedCuts = 100
-const maxLineLength = 2_000
-
-/** The lines of kid/lifecycle/drain-reporter.ts. */
-const cutLogLinePattern =
-  /^\{"level":40,"event":"[\w.]+","cut":\d+,"drainStep":"[a-z ]+","msg":"((?:[^"\\]|\\")*)"\}$/
 
 export interface DrainCut {
   /** Unix time in milliseconds. */
@@ -49,14 +45,11 @@ export class DrainCuts {
     })
   }
 
-  /** Reads the kid's stderr, and leaves it unchanged. */
-  createKidResource(kid: number): KidResource {
+  /** A worker's cut gets the number of its primary, as its line in the log does. */
+  createKidResource({ number, workerOf = number }: KidIdentifiers): KidResource {
     return {
-      stripMarkers: (line) => {
-        const message = line.length < maxLineLength ? cutLogLinePattern.exec(line)?.[1] : undefined
-        if (message !== undefined)
-          this.#recordCut(kid, sanitizeLine(message.replaceAll('\\"', '"'), 'strip'))
-        return line
+      notificationHandlers: {
+        drainCut: ({ message }) => this.#recordCut(workerOf, sanitizeLine(message, 'strip')),
       },
     }
   }

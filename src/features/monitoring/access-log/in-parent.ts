@@ -3,7 +3,6 @@
  * for all kids.
  */
 
-import { openLinePipe } from '../../../parent/kids/line-pipe.js'
 import type { KidTask, ParentFeature, ReopenableLog } from '../../../parent/loop/features.js'
 import { closeWriters } from '../../../parent/reporting/log-flush.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
@@ -12,6 +11,7 @@ import { reopenLogFile } from '../logs/in-parent.js'
 import { openLogFile } from '../logs/log-file.js'
 import { createRotation } from '../logs/rotation.js'
 import { formatAccessLine } from './access-lines.js'
+import { openLinePipe } from './parent/line-pipe.js'
 
 /** The status that a proxy returns when its upstream connection breaks. */
 const badGatewayStatus = 502
@@ -33,8 +33,7 @@ export function openAccessLog(server: ServerView): (ParentFeature & ReopenableLo
   )
   const file = openLogFile(accessLog, onRecovered, 'accessLog', rotation)
   return {
-    createKidResource: (_, __, open) =>
-      openLinePipe('accessFd', (lines) => file.write(lines), open),
+    createKidResource: (_, __, open) => openLinePipe((lines) => file.write(lines), open),
     /** Logs the requests that the kid was serving when it died. */
     onKidExit(kid) {
       const { tasks = [] } = server.parent?.getKidActivity(kid) ?? {}

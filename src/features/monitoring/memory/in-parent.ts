@@ -6,8 +6,10 @@ import { oldestDrainingKid } from '../../../core/kids/termination.js'
 import { extraKidsThatFit } from '../../../core/pool/memory.js'
 import type { MemoryLimits, ParentFeature } from '../../../parent/loop/features.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
+import { withErrorLogging } from '../../../parent/reporting/error-logging.js'
 import type { StatusSource } from '../../../parent/reporting/feature-stats.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
+import type { HeapReport } from '../../../protocol/heap-reports.js'
 import { createOomKillDetector } from '../../../system/processes/oom-kills.js'
 import { privateBytes } from '../../../system/processes/process-memory.js'
 import { KillRssPoller } from './kill-rss.js'
@@ -25,9 +27,13 @@ export function limitMemory(
   const reloadMemory = new ReloadMemory(server.log)
   const killRssPoller = new KillRssPoller()
   return {
-    createKidResource({ options }) {
+    createKidResource({ options, identifiers }) {
       if (options.killRss !== undefined && server.parent) killRssPoller.start(server.parent)
-      return undefined
+      if (options.leakGuard === 'off') return undefined
+      const onReport = withErrorLogging(server.log, 'checking a heap', (report: HeapReport) => {
+        if (server.parent) leaks.onHeapReport(server.parent, identifiers.number, report)
+      })
+      return { notificationHandlers: { heapReading: onReport, heapProfile: onReport } }
     },
     close: () => killRssPoller.stop(),
     checkReload: (options, kind) =>

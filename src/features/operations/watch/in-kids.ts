@@ -2,12 +2,9 @@
 
 import type { KidFeature } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
-import { setCloseOnExec } from '../../../system/descriptors.js'
 import { reportLoadedFiles } from './kid/report-loads.js'
 
-export function attach({ startupInfo }: KidProcess): KidFeature {
-  const fd = startupInfo.settings.loadedFd as number
-  setCloseOnExec(fd)
-  reportLoadedFiles(fd)
+export function attach({ notifications }: KidProcess): KidFeature {
+  reportLoadedFiles((file) => notifications.send({ type: 'fileLoaded', ...file }))
   return {}
 }

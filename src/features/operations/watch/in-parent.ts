@@ -5,19 +5,14 @@ import { workingDirectory } from '../../../common/directory.js'
 import { filesCreatedByParent, type Options } from '../../../options/registry.js'
 import { usesBuiltinKid } from '../../../options/serve-target.js'
 import { escapeInvisibleCharacters } from '../../../parent/kids/kid-output.js'
-import { openLinePipe } from '../../../parent/kids/line-pipe.js'
 import type { ParentFeature } from '../../../parent/loop/features.js'
 import { withErrorLogging } from '../../../parent/reporting/error-logging.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { isStopping } from '../../../parent/server/states.js'
+import type { LoadedFile } from '../../../protocol/notifications.js'
 import { openFilesOf } from '../../../system/processes/proc.js'
 import { FileWatcher } from './file-watcher.js'
-import {
-  fileVersion,
-  type LoadedFile,
-  parseLoadedFile,
-  reportDependenciesVariable,
-} from './loaded-files.js'
+import { fileVersion, reportDependenciesVariable } from './loaded-files.js'
 
 /** The most files to track per generation, because kids could report any number. */
 const maxFilesPerGeneration = 10_000
@@ -91,22 +86,14 @@ export function watchFiles(server: ServerView): ParentFeature {
   }
   const updateWatchedFiles = () => startWatching(true)
 
-  const onLoadedFiles = (generation: number, lines: string) => {
+  const onFileLoaded = (generation: number, file: LoadedFile) => {
     const knownFiles = loadedByGeneration.get(generation) ?? new Set()
     loadedByGeneration.set(generation, knownFiles)
-    for (const line of lines.split('\n')) {
-      const file = parseLoadedFile(line)
-      if (
-        file === undefined ||
-        knownFiles.has(file.path) ||
-        knownFiles.size >= maxFilesPerGeneration
-      )
-        continue
-      knownFiles.add(file.path)
-      watcher?.addLoadedFiles([file.path])
-      if (watcher === undefined) uncheckedFiles.set(file.path, file)
-      else reportIfChanged(watcher, file)
-    }
+    if (knownFiles.has(file.path) || knownFiles.size >= maxFilesPerGeneration) return
+    knownFiles.add(file.path)
+    watcher?.addLoadedFiles([file.path])
+    if (watcher === undefined) uncheckedFiles.set(file.path, file)
+    else reportIfChanged(watcher, file)
   }
 
   server
@@ -118,15 +105,13 @@ export function watchFiles(server: ServerView): ParentFeature {
       if (!isUpgrade && isInFirstStart(server)) updateWatchedFiles()
     })
   return {
-    createKidResource({ options, identifiers }, _, open) {
+    createKidResource({ options, identifiers }) {
       if (options.watch === undefined || !usesBuiltinKid(options.serves)) return undefined
-      const onLines = (lines: string) => onLoadedFiles(identifiers.generation, lines)
+      const fileLoaded = withErrorLogging(server.log, 'watching loaded files', (file: LoadedFile) =>
+        onFileLoaded(identifiers.generation, file),
+      )
       return {
-        ...openLinePipe(
-          'loadedFd',
-          withErrorLogging(server.log, 'watching loaded files', onLines),
-          open,
-        ),
+        notificationHandlers: { fileLoaded },
         // Node.js reads this variable before any kid code runs. The kid then hides it from the
         // handler.
         env: () => ({ [reportDependenciesVariable]: '1' }),

@@ -9,12 +9,12 @@ import { closeAcceptedSocket, setCloseOnExec } from '../../../system/descriptors
 import { readPeerAddress } from '../../../system/sockets/connection-ends.js'
 import { ConnectionLocks } from './kid/connection-locks.js'
 import { ClientGate } from './kid/gate.js'
-import { RefusalPipe } from './kid/refusal-pipe.js'
+import { RefusalReporter } from './kid/refusal-reporter.js'
 
-export function attach({ startupInfo, connections }: KidProcess): KidFeature {
-  const { allowFrom, maxPerClient, clientLocksFd, refusalsFd, proxyProtocol } = startupInfo.settings
+export function attach({ startupInfo, connections, notifications }: KidProcess): KidFeature {
+  const { allowFrom, maxPerClient, clientLocksFd, proxyProtocol } = startupInfo.settings
   if (clientLocksFd !== undefined) setCloseOnExec(clientLocksFd)
-  const refusals = new RefusalPipe(refusalsFd as number)
+  const refusals = new RefusalReporter(notifications)
   const gate = new ClientGate(
     allowFrom && parseTrustedProxies(allowFrom, 'allowFrom'),
     maxPerClient === undefined

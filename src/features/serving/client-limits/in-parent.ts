@@ -3,10 +3,8 @@
  * connections, and counts their refusals. It never sees a connection.
  */
 
-import { openLinePipe } from '../../../parent/kids/line-pipe.js'
 import type { KidResource } from '../../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../../parent/kids/spawn/kid-spec.js'
-import type { OpenPipe } from '../../../parent/kids/spawn/pipes.js'
 import type { Handover, ParentFeature } from '../../../parent/loop/features.js'
 import type { ServerStats, StatusSource } from '../../../parent/reporting/feature-stats.js'
 import { type Metric, seriesByLabel } from '../../../parent/reporting/metric-rows.js'
@@ -14,7 +12,6 @@ import type { ServerView } from '../../../parent/server/server-view.js'
 import { hasClientLimits } from '../../../protocol/kid-settings.js'
 import { close } from '../../../system/descriptors.js'
 import { RefusalLog } from './parent/refusal-log.js'
-import { parseRefusals } from './refusals.js'
 import { openLockFile } from './system/lock-file.js'
 
 export class ClientLimits implements ParentFeature, StatusSource {
@@ -36,17 +33,19 @@ export class ClientLimits implements ParentFeature, StatusSource {
     this.#lockFd = handover?.takeClientLocks()
   }
 
-  createKidResource({ options }: KidSpec, _: unknown, openPipe: OpenPipe): KidResource | undefined {
+  createKidResource({ options }: KidSpec): KidResource | undefined {
     if (!hasClientLimits(options)) return undefined
-    const locks = options.maxPerClient !== undefined && { clientLocksFd: this.#openLockFile() }
     this.#refusalLog ??= new RefusalLog(this.#server)
     const log = this.#refusalLog
-    const onLines = (lines: string) => {
-      for (const refusals of lines.split('\n').map(parseRefusals)) if (refusals) log.add(refusals)
-      log.flush()
+    return {
+      fds: options.maxPerClient === undefined ? {} : { clientLocksFd: this.#openLockFile() },
+      notificationHandlers: {
+        connectionsRefused(refusals) {
+          log.add(refusals)
+          log.flush()
+        },
+      },
     }
-    const pipe = openLinePipe('refusalsFd', onLines, openPipe)
-    return { ...pipe, fds: { ...pipe.fds, ...locks } }
   }
 
   onTick(): void {

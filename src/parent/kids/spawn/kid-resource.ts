@@ -1,9 +1,15 @@
 /** What a feature adds to one kid: file descriptors, settings and lifecycle callbacks. */
 
 import type { KidSettings } from '../../../protocol/kid-settings.js'
+import type { NotificationOf, NotificationType } from '../../../protocol/notifications.js'
 
 /** Maps an fd of the parent to its number in the kid. */
 export type ParentToKidFd = (fd: number) => number
+
+/** The handlers for one kid's notifications, by type. They get only valid ones. */
+export type NotificationHandlers = {
+  readonly [Type in NotificationType]?: (notification: NotificationOf<Type>) => void
+}
 
 /** Created before the kid is spawned. Then either `start` or `onSpawnFailed` is called. */
 export interface KidResource {
@@ -21,6 +27,8 @@ export interface KidResource {
   env?(toKidFd: ParentToKidFd): NodeJS.ProcessEnv
   /** Additional settings, for our own kids. */
   settings?(toKidFd: ParentToKidFd): Partial<KidSettings>
+  /** One of our own kids gets a notification pipe if any of its resources has these. */
+  readonly notificationHandlers?: NotificationHandlers
   /** The kid was spawned, so the parent's copies of its fds can be closed. */
   start?(): void
   /** The kid could not be spawned. Closes everything. */

@@ -122,6 +122,7 @@ const own = {
   wrapWithFeatures: async (handler) => handler,
   handle: fakeKid({ number: 0 }),
   handleDependencies: { signal: new AbortController().signal },
+  notifications: { send() {} },
   drain: { hasStarted: false, shutdownSignal: { onFirstListener() {} } },
   startupInfo: {
     settings: {

@@ -1,8 +1,8 @@
 /** Sums a sampling heap profile by the app's function that made each allocation. Pure. */
 
 import type { HeapProfiler } from 'node:inspector'
+import { type AllocationSite, maxAllocationSites } from '../../../../protocol/heap-reports.js'
 import { describeAppFrame, type StackFrame } from '../../stacks/stack-frames.js'
-import { type AllocationSite, maxAllocationSites } from '../protocol.js'
 
 /** Returns the sites that hold the most, largest first. */
 export function findLargestAllocationSites(

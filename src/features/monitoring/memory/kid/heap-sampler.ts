@@ -2,7 +2,7 @@
 
 import type { HeapProfiler, Session } from 'node:inspector'
 import { loadBuiltinModule } from '../../../../common/builtins.js'
-import type { HeapProfile, HeapReading } from '../protocol.js'
+import type { HeapProfile, HeapReading } from '../../../../protocol/heap-reports.js'
 import { findLargestAllocationSites } from './allocation-sites.js'
 
 /** The interval grows with the heap, so that the profile stays small and sampling cheap. */
@@ -42,7 +42,7 @@ export class HeapSampler {
     const durationMs = Math.round(performance.now() - this.#startedAt)
     await new Promise((resolve) => setTimeout(resolve, bufferSweepDelayMs).unref())
     return {
-      type: 'profile',
+      type: 'heapProfile',
       reading,
       durationMs,
       heap: Math.max(0, reading.used - this.#minLiveBytes),

@@ -2,7 +2,7 @@
 
 import { formatBytes } from '../../../../common/format.js'
 import { escapeInvisibleCharacters } from '../../../../parent/kids/sanitize.js'
-import type { HeapProfile } from '../protocol.js'
+import type { HeapProfile } from '../../../../protocol/heap-reports.js'
 
 /** Smaller amounts are a few samples, or belong to requests in progress. */
 const minReportedBytes = 200_000

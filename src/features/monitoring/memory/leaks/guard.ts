@@ -21,10 +21,10 @@ import { usesBuiltinKid } from '../../../../options/serve-target.js'
 import type { ParentView } from '../../../../parent/loop/parent-view.js'
 import type { KidLeaks, LeakReport } from '../../../../parent/reporting/feature-stats.js'
 import type { ServerView } from '../../../../parent/server/server-view.js'
+import type { HeapProfile, HeapReading, HeapReport } from '../../../../protocol/heap-reports.js'
 import { lowestMemoryLimit, type MemoryLimit } from '../../../../system/processes/memory-limit.js'
 import { anonymousBytes } from '../../../../system/processes/process-memory.js'
 import { ReplacementBackoff } from '../backoff.js'
-import type { HeapProfile, HeapReading } from '../protocol.js'
 import { describeMemoryGrowth, listMemoryGrowth } from './describe-growth.js'
 import {
   estimateSuccessorBytes,
@@ -56,6 +56,8 @@ const reportLifetimeMs = 24 * 3_600_000
 export class LeakGuard {
   readonly #server: ServerView
   readonly #kids = new Map<KidNumber, WatchedKid>()
+  /** The last reading of each kid that is not up yet. It may have overtaken the status `idle`. */
+  readonly #earlyReadings = new Map<KidNumber, HeapReading>()
   #nextMemoryCheckAt = 0
   /** What is known about the current generation. There is no backoff once it has cost a crash. */
   #generationState = newGenerationState(1)
@@ -73,18 +75,25 @@ export class LeakGuard {
   onEvent(parent: ParentView, event: ReportedEffect): void {
     if (event.type === 'up') {
       this.#watchKid(parent, event.kid)
+      const reading = this.#earlyReadings.get(event.kid)
+      if (reading !== undefined) this.onHeapReport(parent, event.kid, reading)
       this.#replaceNextLeakingKid(parent)
-    } else if (event.type === 'heap') {
-      const kid = this.#kids.get(event.kid)
-      const reading = kid?.receiveHeapStatus(event.text)
-      if (kid !== undefined && reading !== undefined) this.#checkHeap(parent, kid, reading)
     } else if (event.type === 'gone') {
+      this.#earlyReadings.delete(event.kid)
       const kid = this.#kids.get(event.kid)
       if (kid === undefined) return
       this.#kids.delete(event.kid)
       kid.profiler.close()
       if (!kid.isStayingOnReserve) this.#finishDiagnosis(parent, kid, undefined)
     }
+  }
+
+  onHeapReport(parent: ParentView, number: KidNumber, report: HeapReport): void {
+    if (parent.state.kids.get(number)?.stage === 'killed') return
+    const kid = this.#kids.get(number)
+    if (report.type === 'heapProfile') kid?.profiler.resolveRequests(report)
+    else if (kid === undefined) this.#earlyReadings.set(number, report)
+    else this.#checkHeap(parent, kid, report)
   }
 
   /** A kid that was left past its mark has died, so replacements do help this app. */
@@ -160,6 +169,7 @@ export class LeakGuard {
   }
 
   #checkHeap(parent: ParentView, kid: WatchedKid, reading: HeapReading): void {
+    kid.recordReading(reading)
     const now = performance.now()
     if (kid.confirmedLeak !== undefined || kid.diagnosis !== undefined) {
       // The reserve may be low by now.

@@ -1,7 +1,7 @@
 /** The parent's remote control for a kid's heap profiler, which several users may need at once. */
 
 import type { HeapCommand } from '../../../../protocol/commands.js'
-import type { HeapProfile } from '../protocol.js'
+import type { HeapProfile } from '../../../../protocol/heap-reports.js'
 
 /** How long a kid may take to answer `profile`. */
 const profileTimeoutMs = 15_000

@@ -1,7 +1,11 @@
 /** Decides whether a kid's memory is still rising, and whether it has passed its mark. Pure. */
 
+import {
+  type HeapProfile,
+  type HeapReading,
+  minReserveBytes,
+} from '../../../../protocol/heap-reports.js'
 import type { MemoryLimit } from '../../../../system/processes/memory-limit.js'
-import { type HeapProfile, type HeapReading, minReserveBytes } from '../protocol.js'
 
 /** A change below this share of the limit is noise: requests in progress, and floating garbage. */
 const minRiseShare = 0.02

@@ -1,7 +1,7 @@
 /** The parent's record of one kid's memory. */
 
 import type { HeapCommand } from '../../../../protocol/commands.js'
-import { type HeapReading, MessageJoiner } from '../protocol.js'
+import type { HeapReading } from '../../../../protocol/heap-reports.js'
 import { RemoteProfiler } from './profiler.js'
 import { HeapTrend, hasRoomOnReserve, isGrowth, isHeapTight } from './rules.js'
 
@@ -31,7 +31,6 @@ export class WatchedKid {
   recycleAttempts = 0
   /** The kid was past a mark, and only the backoff has kept it. */
   wasExemptByBackoff = false
-  readonly #messageJoiner = new MessageJoiner()
   readonly #peakBytes: { memory?: number; maxRss?: number } = {}
 
   constructor(
@@ -79,13 +78,8 @@ export class WatchedKid {
     return now + Math.max(minSamplingMs, now - this.upAt)
   }
 
-  /** Handles a `heap` status. Returns the reading that it completes, if any. */
-  receiveHeapStatus(text: string): HeapReading | undefined {
-    const message = this.#messageJoiner.addFragment(text)
-    if (message?.type === 'profile') this.profiler.resolveRequests(message)
-    if (message?.type !== 'reading') return undefined
-    this.lastReading = message
+  recordReading(reading: HeapReading): void {
+    this.lastReading = reading
     if (this.isHeapTight) this.profiler.release('growth')
-    return message
   }
 }

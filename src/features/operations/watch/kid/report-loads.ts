@@ -3,8 +3,8 @@
 import * as modules from 'node:module'
 import { isAbsolute, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { write } from '../../../../system/descriptors.js'
-import { fileVersion, formatLoadedFile, reportDependenciesVariable } from '../loaded-files.js'
+import type { LoadedFile } from '../../../../protocol/notifications.js'
+import { fileVersion, reportDependenciesVariable } from '../loaded-files.js'
 
 /**
  * Installed packages do not change during development. A linked package's real path is outside
@@ -20,14 +20,13 @@ type ResolveHook = (specifier: string, context: unknown, next: ResolveHook) => {
  * calls `process.send`. Both are visible only to the loader. Otherwise apps would think that
  * they have an IPC parent, and would pass the variable to their children.
  */
-export function reportLoadedFiles(fd: number): void {
+export function reportLoadedFiles(send: (file: LoadedFile) => void): void {
   const reported = new Set<string>()
   const reportFile = (file: unknown) => {
     const path = toFilePath(file)
     if (path === undefined || path.includes(nodeModulesSegment) || reported.has(path)) return
     reported.add(path)
-    // Write synchronously, because the file may exit the process or never return.
-    write(fd, Buffer.from(formatLoadedFile({ path, version: fileVersion(path) })))
+    send({ path, version: fileVersion(path) })
   }
   const report: SendToParent = (message) => {
     for (const files of Object.values(message)) if (Array.isArray(files)) files.forEach(reportFile)

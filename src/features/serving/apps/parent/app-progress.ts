@@ -2,7 +2,6 @@
 
 import type { KidNumber } from '../../../../core/id-types.js'
 import { hasClients } from '../../../../options/listen-address.js'
-import { openLinePipe } from '../../../../parent/kids/line-pipe.js'
 import type { ParentFeature } from '../../../../parent/loop/features.js'
 import type { StatusSource } from '../../../../parent/reporting/feature-stats.js'
 import type { ServerView } from '../../../../parent/server/server-view.js'
@@ -19,22 +18,23 @@ export function trackAppProgress(server: ServerView): ParentFeature & StatusSour
   /** The kid that came up last. It has usually exited when its successor is spawned. */
   let predecessor: AppProgress | undefined
   return {
-    createKidResource({ options, identifiers: { number, generation, workerOf } }, _, open) {
+    createKidResource({ options, identifiers: { number, generation, workerOf } }) {
       const isUnscheduledApp = options.serves.kind === 'app' && options.schedule === undefined
       if (!isUnscheduledApp || hasClients(options) || workerOf !== undefined) return undefined
       const progress: AppProgress = { generation, hasLoaded: false, hasFinished: false }
       progressByKid.set(number, progress)
-      const onLines = (lines: string): void => {
-        // A drain may end a top-level loop, and thereby the module.
-        if (server.parent?.state.kids.get(number)?.isExitExpected !== false) return
-        progress.hasLoaded ||= lines.includes('loaded\n')
-        progress.hasFinished ||= lines.includes('finished\n')
+      // A drain may end a top-level loop, and thereby the module.
+      const record = (step: 'hasLoaded' | 'hasFinished') => (): void => {
+        progress[step] ||= server.parent?.state.kids.get(number)?.isExitExpected === false
       }
       // A restart has nothing to roll back, and its predecessor may be a loop that has ended.
       const isExpectedToLoad =
         predecessor?.hasLoaded === true && predecessor.generation < generation
       return {
-        ...openLinePipe('progressFd', onLines, open),
+        notificationHandlers: {
+          appLoaded: record('hasLoaded'),
+          appFinished: record('hasFinished'),
+        },
         settings: () => ({ isExpectedToLoad }),
       }
     },

@@ -4,19 +4,20 @@
  */
 
 import { hasClients } from '../../../../options/listen-address.js'
-import { openLinePipe } from '../../../../parent/kids/line-pipe.js'
 import type { ParentFeature } from '../../../../parent/loop/features.js'
 
 /** A reload may turn a worker into a script, so each generation reports for itself. */
 export function rememberLongRunningApps(): ParentFeature {
   const longRunningGenerations = new Set<number>()
   return {
-    createKidResource({ options, identifiers: { generation, workerOf } }, _, open) {
+    createKidResource({ options, identifiers: { generation, workerOf } }) {
       const isRestartedApp = options.serves.kind === 'app' && options.autoRestart === 'on'
       if (!isRestartedApp || hasClients(options) || workerOf !== undefined) return undefined
       if (longRunningGenerations.has(generation))
         return { settings: () => ({ isLongRunning: true }) }
-      return openLinePipe('longRunningFd', () => longRunningGenerations.add(generation), open)
+      return {
+        notificationHandlers: { appLongRunning: () => longRunningGenerations.add(generation) },
+      }
     },
   }
 }

@@ -14,10 +14,9 @@ import { listUpKids, workersOf } from '../../../../core/units/members.js'
 import type { RequiredPort } from '../../../../core/units/unit-record.js'
 import type { SocketAddress } from '../../../../options/listen-address.js'
 import type { Options } from '../../../../options/registry.js'
-import { openLinePipe } from '../../../../parent/kids/line-pipe.js'
+import type { KidProcess } from '../../../../parent/kids/kid-process.js'
 import type { KidResource } from '../../../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../../../parent/kids/spawn/kid-spec.js'
-import type { OpenPipe } from '../../../../parent/kids/spawn/pipes.js'
 import type { Handover, ParentFeature, PortGuard } from '../../../../parent/loop/features.js'
 import type { ParentView } from '../../../../parent/loop/parent-view.js'
 import type { ServerView } from '../../../../parent/server/server-view.js'
@@ -60,23 +59,27 @@ export class RequiredPorts implements ParentFeature, PortGuard {
     return this.#isRequired ? this.#awaitedPorts : []
   }
 
-  createKidResource(spec: KidSpec, _: unknown, open: OpenPipe): KidResource | undefined {
+  createKidResource(spec: KidSpec, process: KidProcess): KidResource | undefined {
     const { options, identifiers } = spec
     const { number, generation, workerOf } = identifiers
     if (options.serves.kind !== 'app' || workerOf !== undefined) return undefined
     if (this.#mayWait(generation)) this.#firstKid ??= number
     const settings = () => (number === this.#firstKid ? { requiredPorts: this.#awaitedPorts } : {})
     if (options.listen.length === 0 || this.#parent.listeners.length === 0) return { settings }
-    let lastLine = ''
-    const onLines = (lines: string): void => {
-      lastLine = lines.split('\n').at(-2) ?? ''
-    }
-    const pipe = openLinePipe('progressFd', onLines, open)
+    let claims: readonly ListenerNumber[] = []
     this.#readClaimsByKid.set(number, () => {
-      pipe.flush()
-      return lastLine.match(/\d+/g)?.map(Number) ?? []
+      // The status `idle` may have overtaken the claims.
+      process.notifications?.readPending()
+      return claims
     })
-    return { ...pipe, settings }
+    return {
+      settings,
+      notificationHandlers: {
+        listenersClaimed({ listeners }) {
+          claims = listeners
+        },
+      },
+    }
   }
 
   /** What the unit of this primary must open before it is up. */

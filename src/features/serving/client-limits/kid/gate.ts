@@ -5,22 +5,22 @@ import { slotOf } from '../../../../kid/runtime/contract.js'
 import type { Kid } from '../../../../kid/runtime/handler/handler.js'
 import type { Connection } from '../../../../kid/runtime/loop/connection.js'
 import { isTrustedPeer, type TrustedProxies } from '../../../../options/trusted-networks.js'
+import type { RefusalReason } from '../../../../protocol/notifications.js'
 import { unmapIPv4 } from '../../../../system/sockets/client-name.js'
 import { bufferIdOf, clientIdOf } from '../client-id.js'
-import type { RefusalReason } from '../refusals.js'
 import type { ConnectionLocks } from './connection-locks.js'
-import type { RefusalPipe } from './refusal-pipe.js'
+import type { RefusalReporter } from './refusal-reporter.js'
 
 export class ClientGate {
   readonly #allowed: TrustedProxies | undefined
   readonly #locks: ConnectionLocks | undefined
-  readonly #refusals: RefusalPipe
+  readonly #refusals: RefusalReporter
   #hasLoggedLockError = false
 
   constructor(
     allowed: TrustedProxies | undefined,
     locks: ConnectionLocks | undefined,
-    refusals: RefusalPipe,
+    refusals: RefusalReporter,
   ) {
     this.#allowed = allowed
     this.#locks = locks

@@ -2,7 +2,7 @@
 
 import { pluralize } from '../../../../common/format.js'
 import type { EventLogger } from '../../../../common/log-events.js'
-import type { RefusalReason, Refusals } from '../refusals.js'
+import type { RefusalReason, Refusals } from '../../../../protocol/notifications.js'
 
 /** The first refusal is logged at once. Those that follow are summed up over this time. */
 const logIntervalMs = 10_000

@@ -3,7 +3,10 @@
 import { text as readText } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
 import { AccessLogPipe } from '../../../../../src/features/monitoring/access-log/kid/access-pipe.js'
-import { openLinePipe, readLines } from '../../../../../src/parent/kids/line-pipe.js'
+import {
+  openLinePipe,
+  readLines,
+} from '../../../../../src/features/monitoring/access-log/parent/line-pipe.js'
 import {
   close,
   openPipe,
@@ -21,7 +24,7 @@ test('access pipe: the parent escapes control characters and truncates long line
     received.push(text)
     lines += count
   }
-  const pipe = openLinePipe('accessFd', onLines, openPipe)
+  const pipe = openLinePipe(onLines, openPipe)
   const sendText = (text: string) =>
     write(pipe.fds?.accessFd as number, Buffer.from(text, 'latin1'))
   sendText('good\nhalf ')

@@ -1,4 +1,4 @@
-/** The pure parts of a kid's heap reports: its limit, its allocation sites, and their transport. */
+/** The pure parts of a kid's heap reports: its limit and its allocation sites. */
 
 import { test } from 'tap'
 import { findLargestAllocationSites } from '../../../../../src/features/monitoring/memory/kid/allocation-sites.js'
@@ -9,18 +9,12 @@ import {
 } from '../../../../../src/features/monitoring/memory/kid/heap-limit.js'
 import { listMemoryGrowth } from '../../../../../src/features/monitoring/memory/leaks/describe-growth.js'
 import { isReserveLow } from '../../../../../src/features/monitoring/memory/leaks/rules.js'
-import {
-  type HeapProfile,
-  MessageJoiner,
-  splitMessage,
-} from '../../../../../src/features/monitoring/memory/protocol.js'
-import { formatStatus, parseStatus } from '../../../../../src/protocol/statuses.js'
-import fc from '../../../../support/harness/fast-check.js'
+import type { HeapProfile } from '../../../../../src/protocol/heap-reports.js'
 
 const mib = 2 ** 20
-const reading = { type: 'reading', used: 1, limit: 2, isOnReserve: false } as const
+const reading = { type: 'heapReading', used: 1, limit: 2, isOnReserve: false } as const
 const emptyProfile: HeapProfile = {
-  type: 'profile',
+  type: 'heapProfile',
   reading,
   durationMs: 1,
   heap: 0,
@@ -88,42 +82,6 @@ test('listMemoryGrowth: omits small amounts, and names memory outside the heap',
     [{ sites: null, heap: 5e6 }, /^5\.0 MB in the heap, whose profiler was not available$/],
   ] as const)
     t.match(listMemoryGrowth({ ...emptyProfile, ...changes }).join('|'), expected)
-})
-
-test('heap messages: any stack frame text round-trips through status lines', async (t) => {
-  const joiner = new MessageJoiner()
-  fc.assert(
-    fc.property(fc.string({ unit: 'binary', maxLength: 300 }), (frame) => {
-      const texts = splitMessage({ ...emptyProfile, sites: [{ bytes: 1, frame }] })
-      const lines = texts.map((text) => formatStatus({ type: 'heap', text }).slice(0, -1))
-      const messages = lines.map((line) =>
-        joiner.addFragment((parseStatus(line) as { text: string }).text),
-      )
-      return (messages.at(-1) as HeapProfile).sites?.[0]?.frame === frame
-    }),
-    { numRuns: 50 },
-  )
-  t.pass()
-})
-
-test('heap messages: a malformed or endless one is dropped, and the next is read', async (t) => {
-  const joiner = new MessageJoiner()
-  const receive = (message: unknown) =>
-    splitMessage(message as never)
-      .map((text) => joiner.addFragment(text))
-      .at(-1)
-  for (const message of [
-    null,
-    { ...reading, used: -1 },
-    { ...reading, limit: '2' },
-    { ...emptyProfile, reading: undefined },
-    { ...emptyProfile, sites: [null] },
-    { ...emptyProfile, sites: [{ bytes: 1, frame: 7 }] },
-    { ...emptyProfile, sites: [{ bytes: 1, frame: 'x'.repeat(20_000) }] },
-  ]) {
-    t.equal(receive(message), undefined)
-    t.strictSame(receive(reading), reading)
-  }
 })
 
 test('maxReserveBytes: half of the memory that a full heap leaves free', async (t) => {

@@ -4,11 +4,8 @@ import { type Test, test } from 'tap'
 import type { Effect, Event } from '../../../../../src/core/events.js'
 import type { CoreSettings } from '../../../../../src/core/settings.js'
 import { limitMemory } from '../../../../../src/features/monitoring/memory/in-parent.js'
-import {
-  type HeapMessage,
-  splitMessage,
-} from '../../../../../src/features/monitoring/memory/protocol.js'
 import type { Options } from '../../../../../src/options/registry.js'
+import type { HeapReport } from '../../../../../src/protocol/heap-reports.js'
 import { FakeClock } from '../../../../support/harness/fake-clock.js'
 import { fakeCalls, fakeFiles } from '../../../system/fakes.js'
 import { ScriptedServer } from '../../scripted-server.js'
@@ -56,15 +53,21 @@ function setUp(
   })
   fakeCalls(t, { pageSize: () => mb })
   for (const kid of scenario.state.kids.keys()) onUp(kid)
-  const send = (kid: number, message: HeapMessage) => {
-    for (const text of splitMessage(message)) emit(scenario.receiveLine(kid, `heap ${text}`))
+  const send = (number: number, report: HeapReport) => {
+    const spec = { options: server.options, identifiers: { number } }
+    const resource = feature.createKidResource?.(
+      spec as never,
+      undefined as never,
+      undefined as never,
+    )
+    resource?.notificationHandlers?.[report.type]?.(report as never)
   }
   /** The kids on their reserve, each with the limit that free memory has set for it. */
   const maxReserves = new Map<number, number>()
   const pages = { unusedMb: 0 }
   const reading = (kid: number, usedMb: number) =>
     ({
-      type: 'reading',
+      type: 'heapReading',
       used: usedMb * mb,
       committed: (usedMb + pages.unusedMb) * mb,
       limit: 100 * mb,
@@ -86,7 +89,7 @@ function setUp(
     const [heap, buffers] = [heapMb * mb, buffersMb * mb]
     const sites = [{ bytes: heap, frame: 'leak (/app.js:4:1)' }]
     send(kid, {
-      type: 'profile',
+      type: 'heapProfile',
       reading: reading(kid, usedMb),
       durationMs: 5_000,
       heap,
@@ -114,6 +117,7 @@ function setUp(
       answer(kid, 0, 35)
     },
     readOnReserve,
+    onUp,
     pages,
     /** V8 would have aborted the kid, and its first profile finds a leak of 35 MB. */
     runOut(kid: number) {
@@ -429,3 +433,23 @@ for (const [title, kids, othersMb, kidMb, aliveMb, outcome] of [
     t.strictSame(scenario.kidsInState('pending'), [3])
   })
 }
+
+test('leakGuard: a reading that overtakes the status idle counts once the kid is up', async (t) => {
+  const { scenario, commands, readOnReserve, onUp, exit } = setUp(t, 1)
+  exit(1)
+  scenario.advanceSeconds(31)
+  const [kid = 0] = scenario.kidsInState('pending')
+  readOnReserve(kid)
+  t.strictSame(commands, [])
+  scenario.receiveLine(kid, 'idle 1')
+  onUp(kid)
+  t.strictSame(commands, [`sample ${kid}`])
+})
+
+test('leakGuard: the readings of a killed kid are ignored', async (t) => {
+  const { server, commands, readOnReserve } = setUp(t, 2)
+  server.setKid(1, { stage: 'killed' })
+  readOnReserve(1)
+  readOnReserve(2)
+  t.strictSame(commands, ['sample 2'])
+})

@@ -5,17 +5,14 @@ import fs, { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { watchFiles } from '../../../../../src/features/operations/watch/in-parent.js'
-import {
-  fileVersion,
-  formatLoadedFile,
-} from '../../../../../src/features/operations/watch/loaded-files.js'
+import { fileVersion } from '../../../../../src/features/operations/watch/loaded-files.js'
 import { parseOptions } from '../../../../../src/options/parse.js'
 import type { Options } from '../../../../../src/options/registry.js'
-import { openPipe, write } from '../../../../../src/system/descriptors.js'
+import { formatNotification, type LoadedFile } from '../../../../../src/protocol/notifications.js'
+import { openPipe } from '../../../../../src/system/descriptors.js'
 import { FakeClock } from '../../../../support/harness/fake-clock.js'
 import { replaceProperties } from '../../../../support/harness/replace.js'
 import { fakeFiles, throwsErrno } from '../../../system/fakes.js'
-import { waitSomeTurns } from '../../../system/observe.js'
 import { ScriptedServer } from '../../scripted-server.js'
 import { fakeInotify } from './fake-inotify.js'
 
@@ -40,19 +37,17 @@ function setUp(t: Test) {
       undefined as never,
       openPipe,
     )
-  /** Has a kid send these lines and exit. Returns whether that causes a reload. */
-  const report = async (generation: number, ...lines: string[]) => {
-    const part = partFor(server.options, generation)
-    write(part?.fds?.loadedFd as number, Buffer.from(lines.join('')))
-    part?.start?.()
-    await waitSomeTurns()
-    const ended = part?.end?.()
+  /** Has a kid report these files. Returns whether that causes a reload. */
+  const report = async (generation: number, ...files: LoadedFile[]) => {
+    const handlers = partFor(server.options, generation)?.notificationHandlers
+    for (const file of files) handlers?.fileLoaded?.({ type: 'fileLoaded', ...file })
     clock.advance(1_000)
-    await ended
     return reloads.splice(0).length > 0
   }
-  const lineFor = (name: string, version = fileVersion(path(name))) =>
-    formatLoadedFile({ path: path(name), version })
+  const loadedFile = (name: string, version = fileVersion(path(name))) => ({
+    path: path(name),
+    version,
+  })
   /** Those of the files whose change causes a reload. */
   const watchedOf = (...names: string[]) =>
     names.filter((name) => {
@@ -60,7 +55,7 @@ function setUp(t: Test) {
       clock.advance(100)
       return reloads.splice(0).length > 0
     })
-  return { path, clock, inotify, server, feature, reloads, partFor, report, lineFor, watchedOf }
+  return { path, clock, inotify, server, feature, reloads, partFor, report, loadedFile, watchedOf }
 }
 
 test("watch option: covers the app, its configuration and added paths, but not preforkd's output", async (t) => {
@@ -90,7 +85,7 @@ test("watch option: covers the app, its configuration and added paths, but not p
 })
 
 test('watch option: is active only while the server is running as a service', async (t) => {
-  const { inotify, server, feature, partFor, report, lineFor } = setUp(t)
+  const { inotify, server, feature, partFor, report, loadedFile } = setUp(t)
   const { options, parent, service } = server
   const isWatchingWith = (changes: object) => {
     Object.assign(server, { options, parent, service, state: 'running' }, changes)
@@ -103,17 +98,17 @@ test('watch option: is active only while the server is running as a service', as
   const withoutWatch = { ...options, watch: undefined }
   t.strictSame([isWatchingWith({}), isWatchingWith({ options: withoutWatch })], [true, false])
   server.options = options
-  await report(1, lineFor('lib/1'))
+  await report(1, loadedFile('lib/1'))
   t.strictSame(inotify.watched(), [], 'an old kid does not turn it on again')
   const foreignKid = { ...options, serves: parseOptions({ kid: ['cat'] }).serves }
   t.strictSame([partFor(withoutWatch), partFor(foreignKid)], [undefined, undefined])
 })
 
 test('watch option: covers the files of the serving generation and of the latest one', async (t) => {
-  const { server, feature, report, lineFor, watchedOf } = setUp(t)
+  const { server, feature, report, loadedFile, watchedOf } = setUp(t)
   const files = ['lib/1', 'lib/2', 'lib/3']
   feature.onReady?.()
-  for (const generation of [1, 2, 3]) await report(generation, lineFor(`lib/${generation}`))
+  for (const generation of [1, 2, 3]) await report(generation, loadedFile(`lib/${generation}`))
   t.strictSame(watchedOf(...files), files)
   Object.assign(server.scenario.state.generations, { current: 1, last: 3 })
   server.emit('reloadFailed')
@@ -121,20 +116,20 @@ test('watch option: covers the files of the serving generation and of the latest
 })
 
 test('watch option: a file that changed after a kid read it causes one reload', async (t) => {
-  const { path, feature, report, lineFor } = setUp(t)
+  const { path, feature, report, loadedFile } = setUp(t)
   feature.onReady?.()
-  const withoutVersion = formatLoadedFile({ path: path('lib/2'), version: undefined })
-  const harmless = ['junk\n', lineFor('lib/1'), withoutVersion, lineFor('lib/deleted', '1-1')]
+  const withoutVersion = { path: path('lib/2'), version: undefined }
+  const harmless = [loadedFile('lib/1'), withoutVersion, loadedFile('lib/deleted', '1-1')]
   t.equal(await report(1, ...harmless), false)
-  t.equal(await report(1, lineFor('lib/3', '1-1')), true)
-  t.equal(await report(1, lineFor('lib/3', '1-1')), false, 'another kid of that generation')
+  t.equal(await report(1, loadedFile('lib/3', '1-1')), true)
+  t.equal(await report(1, loadedFile('lib/3', '1-1')), false, 'another kid of that generation')
 })
 
 test('watch option: a file that changed during the first start causes a reload after it', async (t) => {
   for (const isEdited of [false, true]) {
     await t.test(isEdited ? 'edited' : 'unchanged', async (t) => {
-      const { path, clock, feature, reloads, report, lineFor } = setUp(t)
-      await report(1, lineFor('lib/1'))
+      const { path, clock, feature, reloads, report, loadedFile } = setUp(t)
+      await report(1, loadedFile('lib/1'))
       if (isEdited) writeFileSync(path('lib/1'), 'saved again')
       for (let i = 0; i < 2; i++) {
         feature.onReady?.()
@@ -146,11 +141,11 @@ test('watch option: a file that changed during the first start causes a reload a
 })
 
 test('watch option: covers at most 10000 files of a generation', async (t) => {
-  const { feature, report, lineFor, watchedOf } = setUp(t)
-  const lines = Array.from({ length: 9_999 }, (_, i) => `file:///no/${i}\n`)
-  while (lines.length > 0) await report(1, ...lines.splice(0, 3_000))
+  const { feature, report, loadedFile, watchedOf } = setUp(t)
+  const files = Array.from({ length: 9_999 }, (_, i) => ({ path: `/no/${i}`, version: undefined }))
+  await report(1, ...files)
   feature.onReady?.()
-  await report(1, lineFor('lib/1'), lineFor('lib/2'))
+  await report(1, loadedFile('lib/1'), loadedFile('lib/2'))
   t.strictSame(watchedOf('lib/1', 'lib/2'), ['lib/1'])
 })
 
@@ -172,9 +167,11 @@ test("watch option: a kid reports each of the app's files once, and the app does
     join(cwd, 'kid.mjs'),
     `import { binding } from '${modules}system/binding.js'
     import { attach } from '${modules}features/operations/watch/in-kids.js'
+    import { NotificationWriter } from '${modules}kid/runtime/notification-writer.js'
     const seen = { closeOnExec: [] }
     binding.setCloseOnExec = (fd) => seen.closeOnExec.push(fd)
-    attach({ startupInfo: { settings: { loadedFd: 3 } } })
+    const settings = { notificationFd: 3, notificationTypes: ['fileLoaded'] }
+    attach({ notifications: new NotificationWriter(settings) })
     seen.send = typeof process.send
     process.send = () => (seen.sent = (seen.sent ?? 0) + 1)
     await import('./b.mjs')
@@ -197,6 +194,7 @@ test("watch option: a kid reports each of the app's files once, and the app does
     variable: 'undefined',
     stack: ['string', 10],
   })
-  const lineFor = (path: string) => formatLoadedFile({ path, version: fileVersion(path) })
-  t.equal(output[3], lineFor(join(cwd, 'b.mjs')) + lineFor(join(cwd, 'a.cjs')))
+  const loaded = (path: string) =>
+    formatNotification({ type: 'fileLoaded', path, version: fileVersion(path) })
+  t.equal(output[3], loaded(join(cwd, 'b.mjs')) + loaded(join(cwd, 'a.cjs')))
 })

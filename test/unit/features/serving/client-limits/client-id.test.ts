@@ -5,7 +5,6 @@ import {
   bufferIdOf,
   clientIdOf,
 } from '../../../../../src/features/serving/client-limits/client-id.js'
-import { parseRefusals } from '../../../../../src/features/serving/client-limits/refusals.js'
 import { countByAddress } from '../../../../../src/system/sockets/client-name.js'
 
 const clients = [
@@ -25,21 +24,6 @@ test('clientIdOf: IPv6 counts by /64, and a mapped address as IPv4', async (t) =
   for (const [i, each] of ids.entries()) t.equal(each.length, 1, String(clients[i]))
   t.equal(new Set(ids.flat()).size, clients.length, 'no two clients share an id')
   t.ok(ids.flat().every((id) => id >= 0n && id < 2n ** 53n))
-})
-
-test('parseRefusals: accepts only a known reason, a bounded count and an address', async (t) => {
-  t.strictSame(parseRefusals('allowFrom 3 ::1'), { reason: 'allowFrom', count: 3, client: '::1' })
-  t.equal(parseRefusals('allowFrom 1 unix')?.client, 'unix')
-  for (const line of [
-    '',
-    'toString 1 ::1',
-    'allowFrom 0 ::1',
-    'allowFrom -1 ::1',
-    'allowFrom 9999999999 ::1',
-    'allowFrom 1 text',
-    'allowFrom 1 ::1 more',
-  ])
-    t.equal(parseRefusals(line), undefined, line)
 })
 
 test('countByAddress: groups by address, most first, and ignores other text', async (t) => {

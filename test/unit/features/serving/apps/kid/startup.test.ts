@@ -80,6 +80,7 @@ function startJob(
     loop: { commandWatcher: { ref: () => calls.push('ref'), unref: () => calls.push('unref') } },
     handleDependencies: { signal: controller.signal },
     startupInfo: { settings: { autoRestart } },
+    notifications: { send: ({ type }: { type: string }) => calls.push(type) },
     handle: { log: { info: () => calls.push('log') } },
   }
   const onUp = () => exitWhenIdle(kid as never, { idleMs, isWorker, hasFailed }, () => isNeeded)
@@ -87,7 +88,7 @@ function startJob(
 }
 
 for (const [title, job, expected] of [
-  ['a one-off script stays', { idleMs: 99 }, ['ref', 'log']],
+  ['a one-off script stays', { idleMs: 99 }, ['ref', 'appFinished', 'log']],
   ['a program that has waited exits', { idleMs: 100 }, []],
   ['a program that has failed exits', { hasFailed: true }, []],
   ['the successor of a worker exits', { isWorker: true }, []],

@@ -1,6 +1,5 @@
 /** Tests what the parent concludes from the progress of apps without clients. */
 
-import { writeSync } from 'node:fs'
 import { test } from 'tap'
 import { trackAppProgress } from '../../../../../../src/features/serving/apps/parent/app-progress.js'
 import { parseOptions } from '../../../../../../src/options/parse.js'
@@ -25,10 +24,9 @@ test('trackAppProgress: a reload waits longer only if the last kid that was up h
     const resource = feature.createKidResource?.(spec as never, undefined as never, openGuardedPipe)
     t.strictSame(resource?.settings?.(Number), { isExpectedToLoad }, title)
     if (steps.includes('up')) feature.onEvent?.({ type: 'up', kid: number })
-    for (const word of steps.match(/loaded|finished/g) ?? [])
-      writeSync(resource?.fds?.progressFd as number, `${word}\n`)
-    resource?.start?.()
-    await resource?.end?.()
+    const handlers = resource?.notificationHandlers
+    if (steps.includes('loaded')) handlers?.appLoaded?.({ type: 'appLoaded' })
+    if (steps.includes('finished')) handlers?.appFinished?.({ type: 'appFinished' })
     const stats = feature.kidStats?.({ number, index: 0, pid: 1 })
     t.strictSame(stats, steps.includes('finished') ? { finished: true } : {}, title)
     feature.onKidExit?.(number, { code: 0, signal: null }, 'requested')

@@ -1,12 +1,9 @@
-/**
- * A pipe on which a kid sends lines for a feature, such as the access log. The lines are sanitized,
- * because they may reach a terminal.
- */
+/** The parent's end of a kid's access log pipe. It sanitizes lines, which may reach a terminal. */
 
-import { maxAtomicWriteBytes } from '../../system/descriptors.js'
-import { type OutputEvents, OutputPipe } from './output-pipe.js'
-import type { KidResource } from './spawn/kid-resource.js'
-import type { OpenPipe } from './spawn/pipes.js'
+import { type OutputEvents, OutputPipe } from '../../../../parent/kids/output-pipe.js'
+import type { KidResource } from '../../../../parent/kids/spawn/kid-resource.js'
+import type { OpenPipe } from '../../../../parent/kids/spawn/pipes.js'
+import { maxAtomicWriteBytes } from '../../../../system/descriptors.js'
 
 /**
  * The maximum pause after a read. A wakeup costs the parent more than the lines do, and they are
@@ -20,21 +17,17 @@ const newline = 0x0a
 /** Receives complete lines, and their number. */
 type OnLines = (lines: string, count: number) => void
 
-/** `flush` delivers the lines that the kid has written so far. */
-export type LinePipe = KidResource & { flush(): void }
-
 /**
- * Opens the pipe, whose fd the kid finds under `name` in its settings.
+ * Opens the pipe.
  * @throws SystemError if the parent is out of file descriptors
  */
-export function openLinePipe(name: string, onLines: OnLines, openPipe: OpenPipe): LinePipe {
+export function openLinePipe(onLines: OnLines, openPipe: OpenPipe): KidResource {
   const pipe = new OutputPipe(readLines(onLines), openPipe)
   return {
-    fds: { [name]: pipe.kidFd },
+    fds: { accessFd: pipe.kidFd },
     start: () => pipe.start(),
     onSpawnFailed: () => pipe.abandon(),
     end: () => pipe.end(),
-    flush: () => pipe.readRest(),
   }
 }
 

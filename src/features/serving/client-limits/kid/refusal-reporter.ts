@@ -1,20 +1,18 @@
 /** Reports refused connections to the parent, which counts and logs them. Never waits. */
 
-import { setCloseOnExec, setNonBlocking, writeText } from '../../../../system/descriptors.js'
-import { formatRefusals, type RefusalReason, type Refusals } from '../refusals.js'
+import type { NotificationWriter } from '../../../../kid/runtime/notification-writer.js'
+import type { RefusalReason, Refusals } from '../../../../protocol/notifications.js'
 
 const retryIntervalMs = 100
 
-export class RefusalPipe {
-  readonly #fd: number
+export class RefusalReporter {
+  readonly #notifications: NotificationWriter
   /** What did not fit into the pipe. */
   readonly #unsent = new Map<RefusalReason, Refusals>()
   #retryTimer: NodeJS.Timeout | undefined
 
-  constructor(fd: number) {
-    this.#fd = fd
-    setCloseOnExec(fd)
-    setNonBlocking(fd, true)
+  constructor(notifications: NotificationWriter) {
+    this.#notifications = notifications
   }
 
   report(reason: RefusalReason, client: string): void {
@@ -26,8 +24,8 @@ export class RefusalPipe {
   flush(): void {
     clearTimeout(this.#retryTimer)
     for (const [reason, refusals] of this.#unsent)
-      if (writeText(this.#fd, formatRefusals(refusals)) > 0) this.#unsent.delete(reason)
-    // The pipe is full. Any other error means that the parent has died, and this kid exits too.
+      if (this.#notifications.trySend({ type: 'connectionsRefused', ...refusals }))
+        this.#unsent.delete(reason)
     this.#retryTimer =
       this.#unsent.size === 0 ? undefined : setTimeout(() => this.flush(), retryIntervalMs).unref()
   }
