@@ -335,7 +335,6 @@ type Notification =
   | { type: 'done' | 'cut' | 'skip'; kid: KidNumber; count: number }
   | { type: 'detached'; kid: KidNumber; id: number; text: string }
   | { type: 'client'; kid: KidNumber; seq: number; text: string }
-  | { type: 'heap'; kid: KidNumber; text: string }
   | { type: 'reported'; kid: KidNumber; count: number }
   /** `idle` is the part of `lost` that was parked. */
   | { type: 'lost'; kid: KidNumber; lost: number; idle: number; unanswered: number; label: string }

@@ -55,10 +55,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): Violation {
     return undefined
   }
   // A kid that is ready, but waits for its generation, has no slots yet.
-  if (
-    !hasBeenUp(kid) &&
-    !(kid.readySlots > 0 && ['leaving', 'shutdown', 'heap'].includes(status.type))
-  )
+  if (!hasBeenUp(kid) && !(kid.readySlots > 0 && ['leaving', 'shutdown'].includes(status.type)))
     return `sent ${status.type} before idle`
   switch (status.type) {
     case 'accepted':
@@ -99,9 +96,6 @@ export function onStatus(step: Step, kid: Kid, status: Status): Violation {
     case 'detached':
     case 'client':
       return onReportEntry(step, kid, status)
-    case 'heap':
-      effects.push({ ...status, kid: kid.number })
-      return undefined
     case 'awaits':
       onAwaits(step, kid, status.text)
       return undefined

@@ -48,7 +48,6 @@ export type Status =
   | { type: 'queued'; count: number }
   | { type: 'adopted'; count: number }
   | { type: 'sessions'; isInUse: boolean }
-  | { type: 'heap'; text: string }
   | { type: 'failure' }
   | { type: 'awaits'; text: string }
   | { type: 'predrained' }
@@ -141,11 +140,6 @@ export function parseStatus(line: string): Status | string {
   if (line.startsWith('adopted ')) return parseCountStatus(line, 'adopted', 1)
   if (line === 'sessions on') return { type: 'sessions', isInUse: true }
   if (line === 'sessions off') return { type: 'sessions', isInUse: false }
-  if (line.startsWith('heap ')) {
-    const text = readText(line, 5)
-    if (text === undefined) return syntaxError(line, '"heap TEXT" in printable ASCII')
-    return { type: 'heap', text }
-  }
   if (line.startsWith('awaits ')) {
     const text = readText(line, 'awaits '.length)
     return text ? { type: 'awaits', text } : syntaxError(line, '"awaits TEXT" in printable ASCII')
@@ -213,7 +207,6 @@ function parseTextStatus(line: string, type: 'label' | 'client'): Status | strin
  * - `abandoned`, `overload`, `queues`, `queued`: see core/listeners/newest-first.ts.
  * - `adopted`: the kid has accepted connections from other kids, without an order. They are parked.
  * - `sessions`: whether clients have used the kid's sessions recently, so that it must not retire.
- * - `heap`: a piece of a message for `leakGuard`: see features/monitoring/memory/protocol.ts.
  * - `awaits`, `predrained`: what holds up the command `predrain`, and that nothing does any more.
  * - `cleanup`: a kid that is still starting has shutdown code. It may precede `idle`.
  * - `failure`: a request or a handler has failed: see core/orders/failing-kids.ts.
@@ -254,7 +247,6 @@ export function formatStatus(status: Status): string {
     }
     case 'leaving':
       return formatText('leaving', status.reason)
-    case 'heap':
     case 'awaits':
       return formatText(status.type, status.text)
     case 'pong':

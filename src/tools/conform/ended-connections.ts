@@ -34,7 +34,7 @@ export class EndedConnections {
         // biome-ignore format: none of these ends a connection
         status.type satisfies 'idle' | 'accepted' | 'failed' | 'waiting' | 'leaving' | 'shutdown' | 'label' | 'detach'
           | 'ended' | 'detached' | 'client' | 'reported' | 'pong' | 'abandoned' | 'overload' | 'queues' | 'queued'
-          | 'adopted' | 'sessions' | 'heap' | 'failure' | 'awaits' | 'predrained' | 'cleanup'
+          | 'adopted' | 'sessions' | 'failure' | 'awaits' | 'predrained' | 'cleanup'
     }
   }
 

@@ -61,7 +61,6 @@ export function isAllowedStatus(kid: Kid, status: Status): boolean {
     case 'leaving':
       return isReady && !kid.announcedLeaving
     case 'shutdown':
-    case 'heap':
       return isReady
   }
 }

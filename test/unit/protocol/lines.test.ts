@@ -78,7 +78,6 @@ const arbitraryStatus: fc.Arbitrary<Status> = fc.oneof(
     level: fc.constantFrom('off', 'on', 'grow', 'writes'),
   }),
   arbitraryRecord({ type: fc.constant('queues'), listener: countFromZero }),
-  arbitraryRecord({ type: fc.constant('heap'), text: arbitraryText }),
   arbitraryRecord({ type: fc.constant('failure') }),
   arbitraryRecord({ type: fc.constant('sessions'), isInUse: fc.boolean() }),
 ) as fc.Arbitrary<Status>
