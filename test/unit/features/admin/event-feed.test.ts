@@ -109,8 +109,11 @@ test('EventFeed: an unknown field is hidden from an untrusted subscriber', async
   server.emit('gone', { kid: 1, code: null, signal: 'SIGKILL', unknown: 'secret' })
   server.emit('ready', { unknown: 'secret' })
   t.strictSame(
-    events.map(({ id: _, at: __, ...event }) => event),
-    [{ kind: 'gone', kid: 1, code: null, signal: 'SIGKILL' }, { kind: 'ready' }],
+    events.map(({ id: _, ...event }) => event),
+    [
+      { kind: 'gone', at: epoch + 1_000, kid: 1, code: null, signal: 'SIGKILL' },
+      { kind: 'ready', at: epoch + 1_000 },
+    ],
   )
 })
 

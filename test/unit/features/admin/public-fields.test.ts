@@ -19,7 +19,11 @@ test('pickFields: keeps what is listed, and nothing else', async (t) => {
     ['an object that became a text', { a: 'path' }, { a: { b: true } }, {}],
     ['a name of Object.prototype', { constructor: { name: 'x' } }, {}, {}],
   ] as const)
-    t.equal(JSON.stringify(pickFields(data, list)), JSON.stringify(expected), name)
+    t.equal(
+      JSON.stringify(pickFields(data as never, list as never)),
+      JSON.stringify(expected),
+      name,
+    )
 })
 
 const traffic = { messages: 1, bytes: 2 }

@@ -129,7 +129,8 @@ test('ScoreboardStats: rates, latencies and errors cover the requested window', 
   const [{ fd }, kid] = [spawn(1), new KidEntry()]
   sampleAfter(0)
   figures.repeatLastSample()
-  t.strictSame([figures.requestStatsOver(1), figures.metrics({}, [])], [undefined, []])
+  t.equal(figures.requestStatsOver(1), undefined)
+  t.notMatch(formatMetrics(figures.metrics({}, [])), /http_|event_loop|connections_failed/)
 
   publish(fd, kid.respond(200, { durationMs: 10 }))
   sampleAfter(0)
@@ -175,7 +176,7 @@ test("ScoreboardStats: a late ping counts as the kid's event loop delay", async 
   t.equal(delayWith({ timeoutStartedAt: 2_000, isLate: false }), 0)
   t.equal(delayWith({ timeoutStartedAt: 2_000, isLate: true }), 2_000)
   const kids = [1, 2].map(identity).map((kid) => ({ ...kid, ...figures.kidStats(kid) }))
-  const values = formatMetrics(figures.metrics({}, kids)).match(/(?<=\} ).*/g)
+  const values = formatMetrics(figures.metrics({}, kids)).match(/(?<=event_loop.*\} ).*/g)
   t.strictSame(values, ['1', '2', '2.5'], 'utilization, delay and busy time of kid 1')
   server.scenario.state.kids.delete(1)
   sampleAfter(1_000)
