@@ -68,6 +68,7 @@ export const poolOptionDefinitions = {
   minSpare: {
     kind: integerKind(0, 10_000),
     defaultDescription: `${poolDefaults.minSpare}`,
+    autoDescription: `${poolDefaults.minSpare} in an autoscaling pool`,
     description:
       'The minimum number of idle kids. An app without a slots limit or a handler with one slot gets only as many kids as its measured load can use, plus one for each spare after the first. With 0, the pool runs on demand: the first connection starts a kid.',
     consumers: ['core'],
