@@ -252,14 +252,13 @@ test('accept rate limit: applies only to ordinary orders for HTTP listeners', as
   }
 })
 
-test('accept rate limit: with killsBlockedKids, an order gets one connection instead of a pause', async (t) => {
-  for (const options of [{ acceptTimeout: '1s' }, { lateAfter: 'never' }] as const) {
-    const kid = createSaturatedKid({ policies: policiesWith(options) })
-    kid.connect(5)
-    kid.order('accept', 2)
-    kid.order('accept', 3)
-    t.equal(kid.take('accepted'), 'accepted 2 2, accepted 3 1', JSON.stringify(options))
-  }
+test('accept rate limit: an order is postponed with acceptTimeout too, for at most 50 ms', async (t) => {
+  const kid = createSaturatedKid({ policies: policiesWith({ acceptTimeout: '1s' }) })
+  kid.connect(5)
+  kid.order('accept', 2)
+  kid.order('accept', 3)
+  t.equal(kid.take('accepted'), 'accepted 2 2')
+  t.equal(kid.takeAfter(50, 'accepted'), 'accepted 3 3')
 })
 
 test('accept rate limit: only connections that were accepted use up the budget', async (t) => {
