@@ -78,6 +78,7 @@ export function runRound(step: Step, backlogLengths: readonly number[]): void {
   }
   if (poolSnapshot(step).parkedCount > 0) manageParkedConnections(step)
   limitKidsAwaitingWork(step)
+  state.hasDrainingKids = poolSnapshot(step).leavingCount > 0
   state.nextTurnAt = Math.min(step.nextTurnAt, poolSnapshot(step).nextDeadline)
 }
 

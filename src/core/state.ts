@@ -143,6 +143,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
     hasUnits: false,
     /** Whether a kid may be on its last job or on standby. Owned by last-job.ts. */
     hasJobsToSupervise: false,
+    /** Whether any kid was draining at the end of the last turn. */
+    hasDrainingKids: false,
     /** Set while one copy keeps serving before its drain. Owned by predrain.ts. */
     predrain: undefined as Predrain | undefined,
     /** Whether an upgrade parks the server when that wait has ended. Owned by stopping.ts. */

@@ -4,9 +4,14 @@ import type { DrainTerms } from '../../protocol/commands.js'
 import type { State } from '../state.js'
 import type { Kid } from './kid-record.js'
 
+/** After a turn: whether any terms may matter. Asking for them costs 20 ns per kid. */
+export function isDrainingOrStopping({ hasDrainingKids, shutdown }: State): boolean {
+  return hasDrainingKids || shutdown.isInterrupted || Number.isFinite(shutdown.stopBy)
+}
+
 /**
- * Undefined for a kid that serves while nobody waits for its exit. That is the usual case, and each
- * turn asks for every kid. `deadline.at` is on the core's clock.
+ * Undefined for a kid that serves while nobody waits for its exit. `deadline.at` is on the core's
+ * clock.
  */
 export function drainTermsOf({ shutdown, settings }: State, kid: Kid): DrainTerms | undefined {
   const { isExitAwaited, isExpedited, drainTimeoutMs, deadline: at } = kid

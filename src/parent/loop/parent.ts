@@ -2,6 +2,7 @@
 
 import type { CanaryCheck, Effect, Event } from '../../core/events.js'
 import type { KidNumber, ListenerNumber } from '../../core/id-types.js'
+import { isDrainingOrStopping } from '../../core/kids/drain-terms.js'
 import { maxShedPerTurn } from '../../core/listeners/overload.js'
 import { isFrozenUntilReload } from '../../core/pool/freeze.js'
 import type { Options } from '../../options/registry.js'
@@ -247,7 +248,8 @@ export class Parent extends AcceptLoop implements ParentView {
 
   /** A drain reads its terms in its first tick, so they precede the command that starts it. */
   protected override beforeEffects(event: Event, effects: readonly Effect[]): void {
-    if (event.type === 'turn' || effects.some(startsDrain)) this.#drainTerms.sendChanges()
+    const isDue = event.type === 'turn' && isDrainingOrStopping(this.state)
+    if (isDue || effects.some(startsDrain)) this.#drainTerms.sendChanges()
   }
 
   protected override prepareTurn(now: number): void {

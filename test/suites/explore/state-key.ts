@@ -49,6 +49,7 @@ const ignoredFields = new Set([
   // Only the terms of a drain depend on them, and these kids get none.
   'drainTimeoutMs',
   'isExitAwaited',
+  'hasDrainingKids',
   // A record's position already identifies it.
   'number',
 ])

@@ -261,7 +261,7 @@ export function stepViolations(
   if (event.type === 'turn') violations.push(...retirementViolations(before, effects, after))
   violations.push(...movedClientsViolations(before, effects, after))
   violations.push(...recyclingViolations(before, effects, after))
-  violations.push(...drainTermsViolations(before, effects, after))
+  violations.push(...drainTermsViolations(before, event, effects, after))
   violations.push(...predrainViolations(before, event, now, effects, after))
   violations.push(...keepAliveViolations(before, event, now, effects, after))
   if (event.type === 'status') violations.push(...statusViolations(before, event, effects, after))
