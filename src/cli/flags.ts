@@ -292,7 +292,7 @@ const serverFlagHints: ReadonlyMap<string, string> = new Map([
     'use --hang-timeout for a blocked kid, or --connection-timeout for a slow connection',
   ],
   ['--max-memory', 'use --max-rss to replace a large kid gracefully, or --kill-rss to kill it'],
-  ['--min-kids', 'use --min-spare for a minimum of idle kids, or --kids for a fixed number'],
+  ['--min-kids', 'use --min-spare for a minimum of idle kids, or --kids 4 for a fixed number'],
   ['--socket-mode', "use --listen 'unix:/PATH?mode=0660'"],
   ['--start-timeout', 'use --ready-timeout'],
   ['--max-requests', 'use --max-connections'],

@@ -7,7 +7,7 @@ import { alignColumns } from '../common/columns.js'
 
 const commonFlags = [
   ['--listen PORT', 'On localhost; :PORT is public, off is for a queue worker.'],
-  ['--kids N|auto', 'Number of kids; auto follows the load. An app gets one.'],
+  ['--kids N|auto', 'Number of kids, which share no memory; auto follows the load.'],
   ['--slots N', 'Connections that a kid serves at once (for a handler, 1).'],
   ['--overload MODE', 'If all are busy: graceful (clients wait) or abrupt (close).'],
   ['--name NAME', 'Name the server, for the commands below.'],
@@ -18,7 +18,7 @@ const commonFlags = [
 
 const commandSummaries = [
   ['list, status, logs, top', 'Inspect servers; describe NAME shows more.'],
-  ['reload, rollback [NAME|all]', 'Deploy or roll back, with zero downtime.'],
+  ['reload, rollback [NAME|all]', 'Deploy; rollback needs a directory per release.'],
   ['stop, restart [NAME|all]', 'Stop or reload; ctl has more commands.'],
   ['start NAME', 'Start a stopped server again.'],
   ['startup', 'Create a systemd unit, to start at boot.'],
@@ -38,6 +38,7 @@ export function shortHelp(): string {
     'Options go before the app. A kid is a worker process.',
     '',
     ...formatList(commonFlags),
+    'Without --kids, an app runs as one copy, and a reload makes its clients wait.',
     '',
     'Commands:',
     ...formatList(commandSummaries),

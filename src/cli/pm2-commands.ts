@@ -35,7 +35,7 @@ const equivalentsByCommand = new Map<string, Pm2Equivalent>(
     resurrect: () =>
       'type preforkd start NAME for a stopped server, or preforkd --daemon in the directory of a configuration file; preforkd startup --install does that at boot',
     scale: (name, count) =>
-      `set kids: ${/^\d+$/.test(count ?? '') ? count : 'N'} in the configuration and type preforkd reload ${name}, or type preforkd ctl resize ${count?.startsWith('-') ? '-1' : '+1'} --name ${name}, which changes kids by one until the next reload, or only maxKids if the pool autoscales`,
+      `put kids: ${/^\d+$/.test(count ?? '') ? count : 'N'} in the configuration and type preforkd reload ${name}, or type preforkd ctl resize ${count?.startsWith('-') ? '-1' : '+1'} --name ${name}, which changes kids by one until the next reload, or only maxKids if the pool autoscales`,
     flush: (name) =>
       `a daemon rotates its log at 10 MB: to skip old lines, type preforkd logs --since 5m, or truncate the log file that preforkd describe ${name} names`,
     reloadLogs: (name) => `type preforkd ctl reopen --name ${name}`,

@@ -14,7 +14,7 @@ export const singleFlagHint = '--single (--kids 1 --reload-step 0)'
 
 /** How hints say that an app runs as one copy by default, and what the user can do about that. */
 export const oneCopyHint =
-  'the app runs as one copy; if it can run as several, which share no memory, use --kids auto, or set kids in its configuration and reload'
+  "the app runs as one copy; if it can run as several, which share no memory, use --kids auto, or add kids: 'auto' to its configuration and reload"
 
 /**
  * Whether `single` is on although the user has not set it. Most apps were written for one process,

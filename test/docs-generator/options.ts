@@ -68,8 +68,10 @@ A note such as "(http, scgi)" names the values of \`protocol\` to which an optio
 applies. The [glossary](glossary.md) explains terms such as kid and slot.
 
 With a default of \`auto\`, preforkd chooses the value as described. Setting
-\`auto\` is the same as setting nothing, except where an option takes a name, a
-path or other text. Any other value applies as you wrote it, so
+\`auto\` is the same as setting nothing, with two exceptions. For \`kids\` and the
+other sizes of the pool, it lets an app run as several copies, so \`--kids auto\`
+gives it an autoscaling pool. And where an option takes a name, a path or other
+text, it is that text. Any other value applies as you wrote it, so
 \`readyTimeout: '10s'\` limits an app too.
 
 An app that calls \`listen()\` sets up its own HTTP timeouts and TLS. So

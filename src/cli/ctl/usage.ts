@@ -50,7 +50,7 @@ export const commandUsages = {
   open: ['', 'Print the URL of the status page, and open it in a browser if possible.'],
   events: ['[KIND ...]', 'Print recent events, then follow new ones until Ctrl-C.'],
   start: ['', 'Start a stopped server of a running list, or run a scheduled job now.'],
-  reload: ['', 'Reread the configuration and replace all kids with zero downtime.'],
+  reload: ['', 'Reread the configuration and replace all kids. A pool keeps serving, but the clients of one copy wait for its start.'],
   restart: ['', 'Reload. The environment stays the same, unless you add --update-env.'],
   promote: ['', 'End the running canary early and complete its reload.'],
   rollback: ['', 'Cancel a canary, or reload the previous release. Symlinks are not changed.'],

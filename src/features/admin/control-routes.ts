@@ -116,7 +116,8 @@ export function createControlRoutes(
     '/resize': ({ query }) => {
       const count = query.get('by') ?? ''
       if (/^[+-]?\d+$/.test(count) && Math.abs(Number(count)) !== 1) {
-        const hint = `preforkd ctl resize +1 or -1 changes kids by one, or only maxKids if the pool autoscales; for a fixed number, set kids: ${/^[1-9]/.test(count) ? count : 'N'} in the configuration and type preforkd reload, or stop the server and start it with --kids`
+        const kids = /^[1-9]/.test(count) ? count : 'N'
+        const hint = `preforkd ctl resize +1 or -1 changes kids by one, or only maxKids if the pool autoscales; for a fixed number, put kids: ${kids} in the configuration and type preforkd reload, or stop the server and start it with --kids ${kids}`
         throw new HttpError(400, `by must be 1 or +1 or -1, not "${count}": ${hint}`)
       }
       const deltaText = parseQueryChoice(query, 'by', ['1', '+1', '-1'])

@@ -30,15 +30,16 @@ function elasticPoolOnly(name: string): readonly OptionConflict[] {
     },
     {
       options: ['server'],
-      reason: 'the parent cannot tell which kids are idle, so set a fixed number with kids',
+      reason: 'the parent cannot tell which kids are idle, so use a fixed number, such as kids 4',
     },
   ]
 }
 
 export const poolOptionDefinitions = {
   kids: {
-    kind: integerOrKeywordKind('max', 1, 10_000),
-    autoDescription: 'an autoscaling pool, but an app runs as one copy unless you type a value',
+    kind: { ...integerOrKeywordKind('max', 1, 10_000), placeholder: 'N|max|auto' },
+    autoDescription:
+      'an autoscaling pool, but an app runs as one copy unless you type a value, even auto',
     description:
       'How many kids (worker processes) run: exactly this number, one per core with max, or as many as the load needs with auto. For an app, any value promises that it can run as several copies.',
     consumers: ['core'],

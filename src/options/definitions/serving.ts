@@ -133,7 +133,7 @@ export const servingOptionDefinitions = {
     autoDescription:
       'the addresses that an app passes to listen(); otherwise 8000, but the command uses :PORT if that variable is set',
     description:
-      'Where to listen: 8000 for localhost only, HOST:8000, [::1]:8000, :8000 for all interfaces, unix:/PATH?mode=0660, fd:3, systemd or systemd:NAME. The prefix NAME= names a listener, and the suffix ?tls enables TLS. Use off for an app without clients, such as a queue consumer.',
+      'Where to listen: 8000 for localhost only, HOST:8000, [::1]:8000, :8000 for all interfaces, unix:/PATH?mode=0660, fd:3, systemd or systemd:NAME. The prefix NAME= names a listener, and the suffix ?tls enables TLS. Use off for an app without clients, such as a queue consumer, and program for the addresses that an app passes to listen().',
     consumers: ['parent'],
     changeRequires: 'upgrade',
   },

@@ -51,7 +51,7 @@ export function createSlotsHint(
   if (options.serves.kind === 'program' && options.slots > 1 && options.policies.suggestsSlots) {
     // Either option alone resets the other's default, so a higher `maxKids` may run fewer programs.
     const { maxKids, slots } = options
-    return `by default, a kid runs ${slots} programs at a time: to run more, set both kids and slots, as in --kids ${maxKids} --slots ${4 * slots}`
+    return `by default, a kid runs ${slots} programs at a time: to run more, use both options, as in --kids ${maxKids} --slots ${4 * slots}`
   }
   const slots = parent && suggestSlots(options, readPoolOccupancy(parent))
   if (slots === undefined) return undefined

@@ -14,6 +14,6 @@ export function findResizeRefusal(
     return 'no resize: the app forks with node:cluster, so it decides the number of its workers'
   if (options.isSingleByDefault) return `no resize: ${oneCopyHint}`
   if (options.isSingle)
-    return 'no resize: single allows only one copy of the app; to run more, replace it with kids'
+    return 'no resize: single allows only one copy of the app; to run more, replace it with --kids auto or --kids 4'
   return undefined
 }

@@ -135,7 +135,7 @@ function addOneInstance(builder: ConfigBuilder, fields: Pm2Fields): void {
     builder.setOption('single', true, 'instances')
     builder.addNote(
       'single',
-      'the old copy exits before the new one starts: if the app can run twice, set kids to 1 instead for overlapping reloads',
+      'the old copy exits before the new one starts: if the app can run twice, use kids: 1 instead for overlapping reloads',
     )
   }
 }

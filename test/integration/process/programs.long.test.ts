@@ -383,7 +383,7 @@ withServer(
     const extra = served.client({ send: 'extra' })
     t.match(
       (await served.event('overload', ({ hint }) => hint !== undefined)).hint,
-      /set both kids/,
+      /use both options, as in --kids/,
     )
     t.ok(served.seen('spawn').length <= cpus, 'at most one kid per core')
     t.equal(served.livePids.flatMap(childPids).length, clients.length, 'a further client waits')

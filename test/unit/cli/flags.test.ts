@@ -87,7 +87,7 @@ t.test('parseFlags: unknown flags and stray arguments are rejected', async (t) =
     [['--socket-mode', '660'], "unknown option --socket-mode: use --listen 'unix:/PATH?mode=0660'"],
     [
       ['--min-kids', '1'],
-      'unknown option --min-kids: use --min-spare for a minimum of idle kids, or --kids for a fixed number',
+      'unknown option --min-kids: use --min-spare for a minimum of idle kids, or --kids 4 for a fixed number',
     ],
     [
       ['herd', '--handler', 'h.js'],

@@ -26,7 +26,7 @@ test('pm2 commands: an unsupported command or flag gets a one-line error with wh
   for (const [typed, advice] of [
     ['save', 'preforkd startup --install'],
     ['resurrect', 'preforkd start NAME'],
-    ['scale api 4', 'set kids: 4 in the configuration and type preforkd reload api'],
+    ['scale api 4', 'put kids: 4 in the configuration and type preforkd reload api'],
     ['scale api +1', 'only maxKids if the pool autoscales'],
     ['scale api -2', 'preforkd ctl resize -1 --name api'],
     ['env 0', 'preforkd ctl kids --name NAME'],

@@ -477,7 +477,7 @@ const conflicts: Readonly<Record<string, string>> = {
   'server=s slots=2':
     'server and slots cannot be combined: the parent cannot see connections that a server accepts itself',
   'server=s maxKids=2':
-    'server and maxKids cannot be combined: the parent cannot tell which kids are idle, so set a fixed number with kids',
+    'server and maxKids cannot be combined: the parent cannot tell which kids are idle, so use a fixed number, such as kids 4',
   'handler=h kids=4 startKids=2':
     'kids and startKids cannot be combined: kids sets a fixed pool size, but startKids is for an autoscaling pool',
   'handler=h kids=4 maxKids=4':

@@ -140,7 +140,7 @@ test('control routes: a bad request is refused with its cause', async (t) => {
   for (const [url, refusal] of [
     ['/reload?force=1', /^400 force must be yes or no, not "1"$/],
     ['/reload?canary=soon', /^400 canary /],
-    ['/resize?by=4', /^400 by must be .* ctl resize \+1 .* set kids: 4 .* preforkd reload, or stop the server/],
+    ['/resize?by=4', /^400 by must be .* ctl resize \+1 .* put kids: 4 .* preforkd reload, or stop the server/],
     ['/resize', /^400 by must be 1 or \+1 or -1$/],
     ['/log-level?level=loud', /^400 level /],
     ['/shed?listener=1', /^404 there is no listener 1$/],
