@@ -299,19 +299,22 @@ void test('bench rendering: each block shows the figures of its samples', async 
   t.notMatch(blocks.method, 'Warning')
 })
 
-void test('bench rendering: an order beats the herd only if both quartiles do', async (t) => {
+void test('bench rendering: the sentence on the herd agrees with the medians beside it', async (t) => {
   const rows: [cpuUsByRound: number[], sentence: string][] = [
     [[70, 80, 90, 95, 120], 'less CPU time than the herd only from 64 kids on'],
-    [[70, 80, 90, 110, 120], 'only breaks even with the herd at 64 kids'],
-    [[70, 105, 110, 115, 120], 'saves no CPU time'],
+    [[70, 80, 90, 110, 120], 'less CPU time than the herd, but the rounds vary too much'],
+    [[70, 80, 102, 110, 120], 'only breaks even with the herd at 64 kids'],
+    [[70, 75, 119, 143, 150], 'more CPU time than the herd, but the rounds vary too much'],
+    [[70, 105, 110, 115, 120], 'more CPU time than the herd.'],
+    [[], 'The CPU times for 64 kids are incomplete.'],
   ]
   for (const [cpuUsByRound, sentence] of rows) {
     const samples = cpuUsByRound.flatMap((cpuUs, round) => [
       sample('pool of 64', 'preforkd', { cpuUs }, round),
       sample('pool of 64', 'cluster-none', { cpuUs: 100 }, round),
     ])
-    const { herd } = renderBlocks({ ...results, sections: { herd: section(...samples) } })
-    t.match(collapseSpaces(herd), sentence)
+    const blocks = renderBlocks({ ...results, sections: { herd: section(...samples) } })
+    for (const name of ['herd', 'herd-headline']) t.match(collapseSpaces(blocks[name]), sentence)
   }
 })
 

@@ -40,7 +40,7 @@ export function renderHerd(results: Results): string[] {
     wrapText(caption),
     sizeTable('Switches, by workers', sizes, medianRows('switches', 2)),
     sizeTable('CPU in us, by workers', sizes, [...medianRows('cpuUs', 0), ratioRow]),
-    wrapText(describeBreakEven(results)),
+    wrapText(compareCpuTimes(results)),
   ]
 }
 
@@ -55,38 +55,52 @@ export function renderHerdHeadline(results: Results): string {
   const [order, roundRobin, herd] = mediansOf('switches').map((count) =>
     formatNumber(Number(count.toFixed(2))),
   )
-  const [orderMs, roundRobinMs, herdMs] = mediansOf('cpuUs').map((us) =>
-    formatNumber(us / 1_000, 2),
-  )
+  const [orderMs, roundRobinMs, herdMs] = mediansOf('cpuUs').map(formatMs)
   return [
     `With ${size} idle kids, a connection costs`,
     `**${order} context switches with preforkd, and ${herd} in a herd**.`,
     wrapText(`Round-robin has no herd either, and needs ${roundRobin}. The CPU time is ${orderMs} ms
       with preforkd, ${herdMs} in the herd and ${roundRobinMs} with round-robin.
-      ${describeBreakEven(results)}`),
+      ${compareCpuTimes(results)}`),
   ].join('\n')
 }
 
 /**
- * Names the smallest pool from which preforkd always needs less CPU time than the herd, or else no
- * more. Quartiles on both sides of 1 are a tie.
+ * Compares the CPU time of preforkd and the herd. The medians of the largest pool decide, as the
+ * README rounds them, because the sentence stands beside those. Quartiles on both sides of 1 only
+ * add a doubt.
  */
-function describeBreakEven(results: Results): string {
+function compareCpuTimes(results: Results): string {
   const { sizes } = results.plan.herd
-  const ratiosOf = (size: number) => {
-    const seriesOf = (server: Server) => new Series(results, 'herd', poolScenario(size), server)
-    return seriesOf('preforkd').ratiosTo(seriesOf('cluster-none'), 'cpuUs')
+  const maxSize = Math.max(...sizes)
+  const seriesOf = (server: Server, size: number) =>
+    new Series(results, 'herd', poolScenario(size), server)
+  const ratioAt = (size: number, quartile: number) =>
+    percentile(
+      seriesOf('preforkd', size).ratiosTo(seriesOf('cluster-none', size), 'cpuUs'),
+      quartile,
+    )
+  const orderUs = seriesOf('preforkd', maxSize).median('cpuUs')
+  const herdUs = seriesOf('cluster-none', maxSize).median('cpuUs')
+  const doubt = ', but the rounds vary too much to be sure'
+
+  if (!Number.isFinite(orderUs - herdUs)) return `The CPU times for ${maxSize} kids are incomplete.`
+  if (formatMs(orderUs) === formatMs(herdUs))
+    return `In CPU time, an order only breaks even with the herd at ${maxSize} kids.`
+  if (orderUs > herdUs) {
+    const ending = ratioAt(maxSize, 0.25) > 1 ? '' : doubt
+    return `Even with ${maxSize} kids, an order needs more CPU time than the herd${ending}.`
   }
-  const [cheaperFrom, tiedFrom] = [0.75, 0.25].map((quartile) =>
-    sizes.find((_, index) =>
-      sizes.slice(index).every((size) => percentile(ratiosOf(size), quartile) < 1),
-    ),
+  const cheaperFrom = sizes.find((_, index) =>
+    sizes.slice(index).every((size) => ratioAt(size, 0.75) < 1),
   )
-  if (cheaperFrom !== undefined)
-    return `An order needs less CPU time than the herd only from ${cheaperFrom} kids on.`
-  if (tiedFrom !== undefined)
-    return `In CPU time, an order only breaks even with the herd at ${tiedFrom} kids.`
-  return `Even with ${sizes.at(-1)} kids, an order saves no CPU time over the herd.`
+  return cheaperFrom === undefined
+    ? `With ${maxSize} kids, an order needs less CPU time than the herd${doubt}.`
+    : `An order needs less CPU time than the herd only from ${cheaperFrom} kids on.`
+}
+
+function formatMs(us: number): string {
+  return formatNumber(us / 1_000, 2)
 }
 
 export function renderParent(results: Results): string[] {
