@@ -30,7 +30,12 @@ import { classifyAcceptError, meansEmptyBacklog } from './listeners/accept-error
 import { backOffListener, beginAcceptAttempt } from './listeners/backoff.js'
 import { onOverloadStatus } from './listeners/newest-first.js'
 import { beginUse, markRecentlyUsed, onFailure } from './orders/failing-kids.js'
-import { consumeStandingOrder, continueAsStandingOrder, endOrder } from './orders/orders.js'
+import {
+  consumeStandingOrder,
+  continueAsStandingOrder,
+  endOrder,
+  recordAcceptLimit,
+} from './orders/orders.js'
 import { unfreezeIfKidStarted } from './pool/freeze.js'
 import { retireKid } from './pool/retirement.js'
 import { updateCanaryOnKidUp } from './rollout/canary.js'
@@ -323,8 +328,10 @@ function onOrderAnswered(
   const listener = getListener(state, order.listener)
   if (order.isLate) counters.late++
   if (count > 0) continueAsStandingOrder(order)
+  const isPartial = code === undefined && count > 0 && count < order.count
   // A standing order stays open while the kid has more to accept.
-  const staysOpen = order.isStanding && code === undefined && count > 0 && count < order.count
+  const staysOpen = order.isStanding && isPartial
+  recordAcceptLimit(kid, isPartial && !order.isStanding && !order.isForRequestQueue, now)
   if (staysOpen) consumeStandingOrder(state, kid, order, count, now)
   else endOrder(state, kid, order)
   listener.ordersAtOnce = 0

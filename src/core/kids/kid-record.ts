@@ -208,6 +208,8 @@ export function newKid(
     queueingListeners: [] as ListenerNumber[],
     /** How many `pressure` or `room` notices were sent since the kid's last status line. */
     unreadNotices: 0,
+    /** Until then, an order is for connections that the kid has put off: see orders.ts. */
+    sparedUntil: -never,
     /** When the kid was last sent `room`, and whether it was sent `unpark`. */
     roomSentAt: -never,
     unparkSent: false,

@@ -37,6 +37,7 @@ export function sendAcceptOrder(
   // A queue order goes to a busy kid, which may be serving a blocking request.
   const sparesBlockedKid =
     kid.timeouts.mayMissOrderTimeout ||
+    step.now < kid.sparedUntil ||
     (kid.supportsPing && (isForRequestQueue || standsInForFailingKid(step.state, kid)))
   const seq = numbers.nextSeq++
   const order: Order = {
@@ -68,6 +69,17 @@ export function sendAcceptOrder(
     isStanding: isSentAsStanding(order),
   } as const
   step.effects.push(isForRequestQueue ? { ...effect, forQueue: true } : effect)
+}
+
+/**
+ * A kid that lags accepts only part of a burst, and is ordered again while it serves that part.
+ * Without its limit it would owe no answer now, so that order must not get it killed.
+ */
+export function recordAcceptLimit(kid: Kid, isLimited: boolean, now: number): void {
+  const { mayMissOrderTimeout, lateAfterMs, orderTimeoutMs } = kid.timeouts
+  // With `lateAfter: 'never'`, all clients would wait for its answer.
+  const needsSparing = !mayMissOrderTimeout && kid.supportsPing && Number.isFinite(lateAfterMs)
+  kid.sparedUntil = isLimited && needsSparing ? now + orderTimeoutMs : -never
 }
 
 function isSentAsStanding({ isStanding, standingCount }: Order): boolean {

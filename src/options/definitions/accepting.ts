@@ -135,7 +135,7 @@ export const acceptOptionDefinitions = {
     default: '1s',
     defaultDescription: '1s, but hangTimeout for blocked kids',
     description:
-      'A kid is killed if it does not answer an order to accept a connection within this time. If its event loop is blocked, hangTimeout applies instead. If it is stopped by a signal, it is killed only once clients wait that no other kid can accept, and one copy only after hangTimeout. Neither exception applies if you set this option, or set lateAfter to never as in the classic round. Even then, a blocked kid is spared if it was ordered in place of a failing kid.',
+      'A kid is killed if it does not answer an order to accept a connection within this time. If its event loop is blocked, hangTimeout applies instead. If it is stopped by a signal, it is killed only once clients wait that no other kid can accept, and one copy only after hangTimeout. Neither exception applies if you set this option, or set lateAfter to never as in the classic round. Even then, a blocked kid is spared if it was ordered in place of a failing kid, or for the rest of a burst that it has accepted in part.',
     consumers: ['core'],
   },
   readyTimeout: {

@@ -319,3 +319,22 @@ test('stopped kid: is reported once, when a timeout passes without a kill', asyn
     t.strictSame([countReportsIn(20), countReportsIn(40)], expected)
   }
 })
+
+test('acceptTimeout: spares a blocked kid only for the rest of a burst that it has limited', async (t) => {
+  const table: [string, Partial<CoreSettings>, number, number, string[]][] = [
+    ['part of the burst', {}, 2, 0, []],
+    ['all of the burst', {}, 4, 0, ['1: accept timeout']],
+    ['lateAfter never', { lateAfter: never }, 2, 0, ['1: accept timeout']],
+    ['a later client', {}, 2, 1_000, ['1: accept timeout']],
+  ]
+  for (const [title, changes, acceptedCount, pauseMs, kills] of table) {
+    const pool = { slots: 20, startKids: 1, minKids: 1, maxKids: 1 }
+    const scenario = Scenario.ready({ ...pool, acceptTimeout: 1_000, ...changes }, ' pings')
+    scenario.arriveAndTurn(4)
+    scenario.answerOrder(1, acceptedCount)
+    scenario.now += pauseMs
+    scenario.arriveAndTurn()
+    t.ok(scenario.kid(1).order, title)
+    t.same(describeKills(scenario.advance(3_000)), kills, title)
+  }
+})
