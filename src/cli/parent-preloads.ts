@@ -24,9 +24,11 @@ const maskPrefix = '--node-args='
 
 /**
  * Rewrites a start of the CLI in `cwd`, so that Node.js preloads nothing of the app. Returns `start`
- * itself if there is nothing to hide.
+ * itself if there is nothing to hide, and except on Linux: elsewhere a command cannot re-execute
+ * itself, and a daemon or a new parent should start as the typed command did.
  */
 export function hidePreloads(start: ScriptStart, cwd = '.'): ScriptStart {
+  if (process.platform !== 'linux') return start
   const exportedOptions = start.env.NODE_OPTIONS
   const nodeOptions = exportedOptions ?? readEnvFileOptions(start.args, cwd)
   const parentOptions = parentNodeOptions(nodeOptions)

@@ -25,7 +25,7 @@ export async function reexecWithoutPreloads(): Promise<void> {
   const [, script = '', ...args] = argv
   const typed = { args: [toLogicalPath(script), ...args], env }
   const start = hidePreloads(typed)
-  if (start === typed || process.platform !== 'linux') return
+  if (start === typed) return
   try {
     const { replaceProcessImage } = await import('../system/processes/exec.js')
     // Let the event loop register the sockets that the preloaded code opened. Otherwise they would
