@@ -16,7 +16,7 @@ export async function withPendingWork(
   if (settings.waitForWork === 'off') return loadHandler()
   const addresses = listeners.map(({ fd }) => addressOfDescriptor(fd))
   const ports = addresses.flatMap((address) => ('port' in address ? address.port : []))
-  const work = new PendingWork(kid, { has: (port) => ports.includes(port) || hasOwnClientOn(port) })
+  const work = new PendingWork(kid, () => new Set([...ports, ...listOwnServerPorts()]))
   const service = await loadHandler()
   // The requests of a warm-up come before the kid is up, and are no clients.
   let awaitsFirstClient = false
@@ -37,9 +37,8 @@ export async function withPendingWork(
 }
 
 /** A server of the handler's own, as for metrics, has written last to each of its idle clients. */
-function hasOwnClientOn(port: number): boolean {
-  return [...findReferencedHandles()].some(
-    (each) =>
-      each instanceof Socket && Boolean(Reflect.get(each, 'server')) && each.localPort === port,
+function listOwnServerPorts(): number[] {
+  return [...findReferencedHandles()].flatMap((each) =>
+    each instanceof Socket && Reflect.get(each, 'server') ? (each.localPort ?? []) : [],
   )
 }

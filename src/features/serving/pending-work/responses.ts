@@ -30,8 +30,8 @@ interface Connection {
   readonly isLoop?: boolean
 }
 
-/** The local ports whose connections are those of clients. More may be added later. */
-export type ListeningPorts = Pick<ReadonlySet<number>, 'has'>
+/** Returns the local ports whose connections are those of clients. They may change. */
+export type ListeningPorts = () => ReadonlySet<number>
 
 export class AwaitedResponses {
   readonly #listeningPorts: ListeningPorts
@@ -119,8 +119,9 @@ export class AwaitedResponses {
     const byRequest = requested.flatMap((socket) =>
       this.#connectionsOf([socket]).map((each) => ({ ...each, ...requestsBySocket.get(socket) })),
     )
+    const listeningPorts = this.#listeningPorts()
     const connections = [...byTraffic, ...byRequest].filter(
-      ({ localPort = -1 }) => !this.#listeningPorts.has(localPort) && localPort !== debuggerPort,
+      ({ localPort = -1 }) => !listeningPorts.has(localPort) && localPort !== debuggerPort,
     )
     // The last entry of a key wins, so an HTTP request is never taken for a one-way write.
     return [...new Map(connections.map((each) => [each.key, each])).values()]

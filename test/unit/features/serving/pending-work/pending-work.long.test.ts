@@ -16,6 +16,7 @@ import { gzip } from 'node:zlib'
 import { Server } from 'socket.io'
 import { type Test, test } from 'tap'
 import { ChildProcesses } from '../../../../../src/features/serving/pending-work/child-processes.js'
+import { withPendingWork } from '../../../../../src/features/serving/pending-work/handler-work.js'
 import { findReferencedHandles } from '../../../../../src/features/serving/pending-work/handles.js'
 import { LiveMap } from '../../../../../src/features/serving/pending-work/live-map.js'
 import { OutboundRequests } from '../../../../../src/features/serving/pending-work/requests.js'
@@ -636,7 +637,8 @@ test('PendingWork: a drain awaits the save and the flush that follow the work of
   restoreProperties(t, Socket.prototype)
   restoreSubscriptions(t)
   const { keep, signal } = watchTimers(t)
-  const createWork = () => new PendingWork({ handleDependencies: { signal } } as never, new Set())
+  const createWork = () =>
+    new PendingWork({ handleDependencies: { signal } } as never, () => new Set())
   const scheduleSave = () => keep(setTimeout(() => 'save', hourMs))
   const firstSave = scheduleSave()
   const [declined, neverAsked] = [createWork(), createWork()]
@@ -659,4 +661,24 @@ test('PendingWork: a drain awaits the save and the flush that follow the work of
   }
   t.strictSame(await listAwaited(neverAsked, 0), [])
   t.strictSame(await listAwaited(declined, 2 * hourMs), ['a timer', 'an interval'])
+})
+
+test("withPendingWork: a poll does not list the process's handles for each awaited response", async (t) => {
+  restoreProperties(t, Socket.prototype)
+  restoreSubscriptions(t)
+  const { signal } = watchTimers(t)
+  const startupInfo = { settings: {}, listeners: [] }
+  const kid = { isUp: true, startupInfo, handleDependencies: { signal } }
+  const service = await withPendingWork(kid as never, async () => ({ serve: () => ({}) as never }))
+  const open = await listen(t, { host: '127.0.0.1', port: 0 })
+  const count = 20
+  for (let i = 0; i < count; i++) await sendTo((await open()).client)
+
+  const getHandles = Reflect.get(process, '_getActiveHandles')
+  let calls = 0
+  t.teardown(() => void Reflect.set(process, '_getActiveHandles', getHandles))
+  Reflect.set(process, '_getActiveHandles', () => ++calls && getHandles.call(process))
+  const pending = service.pendingWork?.(false)?.peek?.(anyTime) ?? []
+  t.equal(pending.filter(({ description }) => /^a response/.test(description)).length, count)
+  t.ok(calls < count, `${calls} calls`)
 })
