@@ -269,7 +269,8 @@ export class Upgrade {
     try {
       await newParent.waitUntilUp(timeoutMs)
     } catch (error) {
-      if (!isDisplaced) throw error
+      // A stop ends the new parent too, and the caller reports that stop.
+      if (!isDisplaced && !isStopping(this.#server.state)) throw error
     } finally {
       clearInterval(queuePoll)
       clearTimeout(warningTimer)

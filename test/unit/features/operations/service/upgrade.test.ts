@@ -323,6 +323,15 @@ test('Upgrade: a new parent that comes up during a stop is stopped gracefully', 
   t.equal(await outcomeOf(done), 'this server was stopped in the meantime')
 })
 
+test('Upgrade: a new parent that a stop has ended is not blamed for its exit', async (t) => {
+  const { server, upgrade, begin } = createUpgrade(t)
+  const { done, child } = await begin()
+  server.state = 'draining'
+  void upgrade.stopNewParent(true)
+  child.exit(0, null)
+  t.equal(await outcomeOf(done), 'this server was stopped in the meantime')
+})
+
 test('Upgrade: a quick stop and close kill the new parent, and wait for it', async (t) => {
   const { upgrade, begin } = createUpgrade(t)
   const { done, child } = await begin()
