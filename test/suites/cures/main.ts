@@ -1,5 +1,5 @@
 /**
- * `npm run suite -- cures [PATTERN]`: measures the table "Cures" of docs/herd.md, and fails unless
+ * `npm run suite -- cures [PATTERN]`: measures the cures of docs/dev/benchmarks.md, and fails unless
  * every run gives the expected verdict. Needs Debian's gunicorn, uwsgi-plugin-python3, puma,
  * haproxy and nginx.
  */
