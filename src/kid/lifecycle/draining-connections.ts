@@ -32,6 +32,7 @@ export class DrainingConnections {
   readonly #descriptions = new WeakMap<Connection, DrainingConnection>()
   /** `StreamCloser` needs the same object at each poll. */
   readonly #quietClosables = new WeakMap<DrainingConnection, Closable>()
+  readonly #countedAsCut = new WeakSet<DrainingConnection>()
   readonly #cutCounts = { output: 0, input: 0 }
 
   constructor(kid: ConnectionHolder, rules: Omit<ConnectionContext, 'kid'>) {
@@ -105,10 +106,16 @@ export class DrainingConnections {
     return this.#toClosables(this.#open.filter(streamFilters[selection]))
   }
 
-  /** Counts the overdue ones among these streams as cut, and describes them. */
+  /** Counts the overdue ones among these streams as cut, and describes each only once. */
   markOverdueAsCut(selection: StreamSelection): PendingItem[] {
-    const overdue = this.#open.filter((each) => each.isOverdue && streamFilters[selection](each))
-    for (const { connection } of overdue) connection.markCut()
+    // In a stop they close gradually, so later polls find them again.
+    const overdue = this.#open.filter(
+      (each) => !this.#countedAsCut.has(each) && each.isOverdue && streamFilters[selection](each),
+    )
+    for (const each of overdue) {
+      this.#countedAsCut.add(each)
+      each.connection.markCut()
+    }
     return describePendingCount(overdue.length, 'an open connection', 'open connections')
   }
 
