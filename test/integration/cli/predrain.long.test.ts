@@ -114,6 +114,20 @@ const tests: Record<string, (t: Test) => Promise<void>> = {
   'a stop ends the wait of a reload': (t) => assertDrainsAtOnce(t, 'reload', 'stop'),
   'a stop ends the wait of an upgrade': (t) => assertDrainsAtOnce(t, 'upgrade', 'stop'),
 
+  'a stop in a wait logs each request that it cuts only once': async (t) => {
+    const site = await startOneCopy(t, ['--leave-timeout', '8s'])
+    const held = []
+    for (let i = 0; i < 10; i++) held.push((await site.hold('/hang')).response)
+    const reload = site.startCommand('reload')
+    await site.waitForPredrain()
+    site.run.signal('SIGTERM')
+    await Promise.all([...held, reload.ended, site.run.ended])
+    const counts = site.run
+      .lines(/^the shutdown is out of time/)
+      .map((line) => /(\d+) open/.exec(line)?.[1])
+    t.strictSame(counts, ['10'])
+  },
+
   'a rollback gives the current release no further client': async (t) => {
     const site = await startOneCopy(t, endlessWait)
     t.match(await site.command('reload'), { code: 0 })
