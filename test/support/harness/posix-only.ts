@@ -57,10 +57,10 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
     /^a kid that (makes its parent trace it|dies while another)/,
     // The parent takes a stack trace through a pidfd.
     /^(hang|ready)Timeout: the log has the source line/,
-    /^hangTimeout: the stack of a TypeScript app/,
+    /^hangTimeout: (the stack of a TypeScript app|after a build in place)/,
     /^a briefly blocked kid continues, and no inspector is opened/,
     /^KidStack: /,
-    /^slowAfter: a slow request is logged while it runs/,
+    /^slowAfter: (a slow request is logged while it runs|the log says that a kid was in native)/,
   ],
 }
 
