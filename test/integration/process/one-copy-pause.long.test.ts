@@ -8,6 +8,7 @@ import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
 import { Connection, fetchBody, sendRequest } from '../../support/clients/http.js'
 import { portOf } from '../../support/clients/tcp.js'
+import { posixSkipReason } from '../../support/harness/posix-only.js'
 import { letTimePass, waitUntil } from '../../support/harness/processes.js'
 import { CliRun, fixture } from '../../support/harness/run.js'
 import { unexpectedWarnings } from '../../support/harness/unexpected-warnings.js'
@@ -119,7 +120,8 @@ test('one copy', async (t) => {
     await run.stop(t)
   })
 
-  void t.test('one copy: an app that answers nothing gets no new client', async (t) => {
+  const hangTitle = 'one copy: an app that answers nothing gets no new client'
+  void t.test(hangTitle, { skip: posixSkipReason(hangTitle) }, async (t) => {
     const { run, address, oldPid, begin, reloadUntil } = await startCopy(
       t,
       {},

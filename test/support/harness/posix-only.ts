@@ -14,6 +14,7 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
     /^order of events: (a handler|an app) with (8 slots|client limits)/,
   ],
   'the time when data has come (TCP_INFO)': [
+    /^one copy: an app that answers nothing/,
     /^restart: runs .closes, .half-closes, .waits of the writes/,
     /^a request that (waits|has waited) behind one that blocks/,
     /^skipGone on: a TCP client that has reset is skipped/,
