@@ -59,7 +59,7 @@ export const suites: readonly Suite[] = [
   {
     name: 'koa',
     by: 'http',
-    files: (checkout) => listFiles(checkout, '__tests__', /\.test\.js$/),
+    files: (checkout) => listFiles(checkout, 'tests', /\.test\.js$/),
     run: runNodeTest,
   },
   {
