@@ -230,6 +230,8 @@ function selectForRollback(servers: readonly Server[]): Server[] {
 }
 
 function rollBack(model: Model, server: Server): boolean {
+  // The reload of a canary that is canceled has failed, so no rollback returns to its release.
+  if (server.canary?.release === server.previous?.release) server.previous = undefined
   const copy = server.canary === undefined ? server.previous : server.current
   if (copy !== undefined) switchTo(model, server, copy)
   return copy !== undefined
