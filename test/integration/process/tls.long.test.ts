@@ -426,8 +426,13 @@ withTls(
     for (const file of ['environ', 'cmdline']) {
       t.notOk(readFileSync(`/proc/${pid}/${file}`, 'latin1').includes(line), file)
     }
+    // For a kid of another user, the notification pipe may be a socket pair.
+    const environ = readFileSync(`/proc/${pid}/environ`, 'latin1')
+    const notificationFd = /"notificationFd":(\d+)/.exec(environ)?.[1]
     const extraSockets = () =>
-      listOpenFds(pid).filter((each) => /^([6-9]|\d\d+) -> socket:/.test(each))
+      listOpenFds(pid).filter(
+        (each) => /^([6-9]|\d\d+) -> socket:/.test(each) && !each.startsWith(`${notificationFd} `),
+      )
     await waitUntil(
       () => extraSockets().length === 0,
       'the kid to have neither a client nor the pipe with the key',
