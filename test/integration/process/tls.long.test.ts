@@ -29,6 +29,7 @@ import {
   type TestServer,
 } from '../../support/harness/test-server.js'
 import { noOtherUser } from './another-user.js'
+import { environmentOf } from './bare-start.js'
 
 const httpOptions = { ...httpApp('tells-of-tls'), slots: 1 }
 
@@ -427,8 +428,7 @@ withTls(
       t.notOk(readFileSync(`/proc/${pid}/${file}`, 'latin1').includes(line), file)
     }
     // For a kid of another user, the notification pipe may be a socket pair.
-    const environ = readFileSync(`/proc/${pid}/environ`, 'latin1')
-    const notificationFd = /"notificationFd":(\d+)/.exec(environ)?.[1]
+    const { notificationFd } = JSON.parse(environmentOf(Number(pid)).PREFORKD_KID_SETTINGS ?? '')
     const extraSockets = () =>
       listOpenFds(pid).filter(
         (each) => /^([6-9]|\d\d+) -> socket:/.test(each) && !each.startsWith(`${notificationFd} `),
