@@ -106,7 +106,8 @@ test('Store: toSetRequests() exports the values with their remaining lifetime, f
 test('messages and store: a deeply nested value gets a sentence, not a RangeError', async (t) => {
   const nest = (levels: number) => JSON.parse('['.repeat(levels) + ']'.repeat(levels))
   const refusal = { name: 'TypeError', message: 'the value is too deeply nested for JSON' }
-  const deep = nest(100_000)
+  // Node.js 26 serializes plain data without recursion, but not a value that has a toJSON method.
+  const deep = [new Date(0), nest(100_000)]
   for (const kind of ['message', 'question', 'answer'] as const)
     t.throws(() => encodeFrame(kind, 'a', 1, deep), refusal, kind)
   await t.rejects(createStoreClient(async () => {}).set('a', deep), refusal)
