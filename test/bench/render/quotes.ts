@@ -227,8 +227,9 @@ function quoteRestarts(block: RecordedBlock): string {
 }
 
 function quoteLogLines(block: RecordedBlock): string {
-  return wrapText(`At full speed, the parent logged ${block.find(/in order, at (\S+) lines/)} JSON
-    lines per second, and lost none.`)
+  const rate = block.find(/in order, at (\S+) lines/)
+  if (rate === noFigure) return wrapText('The run at full speed has failed or is missing.')
+  return wrapText(`At full speed, the parent logged ${rate} JSON lines per second, and lost none.`)
 }
 
 function quoteClassic(block: RecordedBlock): string {
