@@ -321,7 +321,7 @@ void test('bench rendering: the sentence on the herd agrees with the medians bes
 void test('bench rendering: a flood without a result is not quoted as free of loss', async (t) => {
   const lines = section(sample('Text', 'preforkd', { supervisorUs: 10, cpuUs: 15 }))
   const blocks = renderAll({ ...results, sections: { ...results.sections, 'log-lines': lines } })
-  t.equal(blocks['log-lines-quote'].trim(), 'The run at full speed has failed or is missing.')
+  t.equal(blocks['log-lines-quote']?.trim(), 'The run at full speed has failed or is missing.')
 })
 
 void test('bench rendering: the repeat of a harmed case counts, whichever way it falls', async (t) => {
