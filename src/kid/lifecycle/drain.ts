@@ -250,8 +250,6 @@ export class DrainSequence {
         return kid.service?.onBlockingClients?.()
       case 'markTimers':
         return this.#facts.useWork((work) => work.beforeListeners?.())
-      case 'cancelIntervals':
-        return this.#facts.useWork((work) => work.cancelIntervals?.())
       case 'stopUnit':
         return this.#reportEnd(this.#stopUnit())
       case 'closeApp':

@@ -55,6 +55,8 @@ export class KidExit {
     if (!isTeardownEarly) await done
     facts.useWork((work) => work.afterListeners?.())
     await done
+    // They would run against what teardown has closed, although it has expected the exit.
+    if (facts.hasTeardown) facts.useWork((work) => work.cancelIntervals?.())
     // A stream starts its last write in a later tick.
     await new Promise<void>(afterNextPollPhase)
   }

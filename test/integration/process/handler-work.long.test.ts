@@ -55,8 +55,12 @@ const stops: Record<string, [env: NodeJS.ProcessEnv, outcome: string[], flags?: 
     ['teardown', 'stored'],
   ],
   'an interval does not run after teardown, while the kid stays for other work': [
-    { WORK: 'child', DELAY_MS: '7000', TEARDOWN: 'leaves an interval' },
+    { WORK: 'child', DELAY_MS: '7000', TEARDOWN: 'leaves intervals' },
     ['teardown', 'stored'],
+  ],
+  'an interval does not run between teardown and the exit': [
+    { WORK: 'none', TEARDOWN: 'leaves intervals' },
+    ['teardown'],
   ],
   'teardown ends a helper, and its own timer is not awaited': [
     { WORK: 'helper', TEARDOWN: 'ends the helper' },

@@ -268,9 +268,6 @@ const finishLastWork: StepRules = {
       poll.work === undefined
         ? state.isTeardownEarly || work.some(isAwaitedWork)
         : work.some(canFinishInTime) && !isPast(drain, limit)
-    // They would run against what teardown has closed, although it has expected the exit.
-    if (isWorking && poll.work === undefined && facts.hasTeardown)
-      drain.actions.push({ type: 'cancelIntervals' })
     if (isWorking && !state.hasQuit) return false
     state.isTeardownEarly = false
     logWorkLeft(drain, work)

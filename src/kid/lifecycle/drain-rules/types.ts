@@ -69,7 +69,6 @@ export type DrainAction =
   | { type: 'blockClients' }
   /** The timers that exist now were not set by shutdown code. */
   | { type: 'markTimers' }
-  | { type: 'cancelIntervals' }
   /** These three report `callEnded`. */
   | { type: 'stopUnit' }
   | { type: 'closeApp' }
