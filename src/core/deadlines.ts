@@ -7,7 +7,7 @@ import { pingKid } from './kids/blocked-kids.js'
 import { hasBeenUp } from './kids/ending.js'
 import type { Kid } from './kids/kid-record.js'
 import { markForReplacement } from './kids/recycling.js'
-import { askSlowStarterToExit, killKid } from './kids/termination.js'
+import { askSlowStarterToExit, killForMissedOrder, killKid } from './kids/termination.js'
 import { markOrderLate } from './orders/orders.js'
 import { nextKidDeadline } from './pool-snapshot.js'
 import { settingsForKid } from './rollout/canary-kids.js'
@@ -74,20 +74,14 @@ function enforceKidDeadlines(step: Step, kid: Kid): void {
   }
   if (order === undefined) return
   if (order.dueAt <= now) {
-    const { orderTimeoutMs } = timeouts
     if (!order.sparesBlockedKid || kid.answeredPingSentAt > order.timeoutStartedAt) {
-      killKid(
-        step,
-        kid,
-        'accept timeout',
-        `did not answer order ${order.seq} within ${orderTimeoutMs} ms`,
-      )
+      killForMissedOrder(step, kid, order)
       return
     }
     // The kid's event loop may not have turned since the order. Ping it, and check again after
     // another accept timeout.
     pingKid(step, kid)
-    order.dueAt = now + orderTimeoutMs
+    order.dueAt = now + timeouts.orderTimeoutMs
   }
   if (order.isLate || order.isStanding || order.timeoutStartedAt + timeouts.lateAfterMs > now)
     return

@@ -3,8 +3,8 @@
 import { blocksClientsInDrain } from '../../protocol/drain-deadline.js'
 import type { State } from '../state.js'
 import type { Step } from '../step.js'
-import type { Kid } from './kid-record.js'
-import { killKid } from './termination.js'
+import type { Kid, Order } from './kid-record.js'
+import { killForMissedOrder, killKid } from './termination.js'
 
 /**
  * A stopped kid is not blocked, and may be continued at any moment, so `hangTimeout` is paused. But
@@ -16,6 +16,10 @@ export function onKidSuspended(step: Step, kid: Kid, isDebugged: boolean): void 
   const { ping, order, timeouts } = kid
   if (ping !== undefined) ping.timeoutStartedAt = now
   if (isDebugged || kid.stage !== 'up' || kid.inspectedAt !== undefined) return
+  if (order !== undefined && hasMissedUserTimeout(kid, order, now)) {
+    killForMissedOrder(step, kid, order)
+    return
+  }
   const orderedAt = order === undefined || order.isStanding ? now : order.timeoutStartedAt
   const unansweredMs = now - Math.min(orderedAt, ping?.sentAt ?? now)
   const clientWaitMs = now - (state.overload.unattendedSince ?? now)
@@ -28,6 +32,12 @@ export function onKidSuspended(step: Step, kid: Kid, isDebugged: boolean): void 
   }
   const detail = `did not answer within ${timeoutMs} ms, and no other kid can accept connections`
   killKid(step, kid, 'accept timeout', detail)
+}
+
+/** Some orders spare a blocked kid from a timeout that the user has set, but not a stopped one. */
+function hasMissedUserTimeout({ timeouts }: Kid, order: Order, now: number): boolean {
+  if (!order.sparesBlockedKid || timeouts.mayMissOrderTimeout) return false
+  return now - order.timeoutStartedAt >= timeouts.orderTimeoutMs
 }
 
 /**

@@ -11,7 +11,7 @@ import type { HasKids, KidView, StateView } from '../state-view.js'
 import type { Step } from '../step.js'
 import { isClusterWorker, primaryOrSelf, workersOf } from '../units/members.js'
 import { hasBeenUp } from './ending.js'
-import type { Kid } from './kid-record.js'
+import type { Kid, Order } from './kid-record.js'
 import { isExiting } from './kid-states.js'
 import { enterStage } from './stages.js'
 
@@ -43,6 +43,11 @@ export function killKid(step: Step, kid: Kid, reason: KillReason, detail: string
   if (reason === 'asked') kid.isExitExpected = true
   kills[reason] = (kills[reason] ?? 0) + 1
   step.effects.push({ type: 'kill', kid: kid.number, reason, detail })
+}
+
+export function killForMissedOrder(step: Step, kid: Kid, { seq }: Order): void {
+  const detail = `did not answer order ${seq} within ${kid.timeouts.orderTimeoutMs} ms`
+  killKid(step, kid, 'accept timeout', detail)
 }
 
 /**

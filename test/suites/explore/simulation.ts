@@ -121,7 +121,8 @@ export function runSimulation(plan: Plan, options: CheckOptions = {}): Simulatio
     const maxMs = maxStallMs[areSlow ? 'ifStartsAreSlow' : 'usually']
     runUntil(() => isOver() || checks.isCalm(), maxMs)
   }
-  if (!isSudden && !isOver() && !checks.isCalm()) {
+  // Any other fault ends the run before its clients are served.
+  if (checks.faults.length === 0 && !isSudden && !isOver() && !checks.isCalm()) {
     checks.faults.push('not everyone was served in the end')
   }
   if (checks.faults.length === 0) {

@@ -112,26 +112,48 @@ test('failing kid: no rotation if the pool would not shrink or all clients could
     t.equal(new Set(serve(startPool(4, settings), 8, () => 'fails')).size > 1, rotates, title)
 })
 
+/** One kid gets an order that it does not answer, after the clients of the other had `outcome`. */
+function orderSilentKid(outcome: 'fails' | 'lasts', settings: Partial<CoreSettings>) {
+  const scenario = startPool(2, settings)
+  const [silentKid = 0] = serve(scenario, 1, () => 'lasts')
+  for (let count = 0; count < 4; count++) {
+    const [{ kid, seq } = { kid: 0, seq: 0 }] = ofType(scenario.arriveAndTurn(), 'order')
+    if (kid === silentKid) return { scenario, silentKid }
+    scenario.answerOrder(kid, 1)
+    if (outcome === 'fails')
+      for (const line of ['failure', `done ${seq} 1`]) scenario.receiveLine(kid, line)
+    scenario.turn()
+  }
+  throw new Error(`kid ${silentKid} was not ordered`)
+}
+
 test('failing kid: acceptTimeout spares a blocked kid only if it stands in for a failing one', async (t) => {
   for (const [outcome, killedCount] of [
     ['fails', 0],
     ['lasts', 1],
   ] as const) {
-    const scenario = startPool(2, { acceptTimeout: 1_000 })
-    const [blockedKid] = serve(scenario, 1, () => 'lasts')
-    let orderedKid: number | undefined
-    for (let count = 0; count < 4 && orderedKid !== blockedKid; count++) {
-      const [{ kid, seq } = { kid: 0, seq: 0 }] = ofType(scenario.arriveAndTurn(), 'order')
-      orderedKid = kid
-      if (kid === blockedKid) continue
-      scenario.answerOrder(kid, 1)
-      if (outcome === 'fails')
-        for (const line of ['failure', `done ${seq} 1`]) scenario.receiveLine(kid, line)
-      scenario.turn()
-    }
-    t.equal(orderedKid, blockedKid)
-    const kills = ofType(scenario.advance(1_000), 'kill').filter(({ kid }) => kid === blockedKid)
+    const { scenario, silentKid } = orderSilentKid(outcome, { acceptTimeout: 1_000 })
+    const kills = ofType(scenario.advance(1_000), 'kill').filter(({ kid }) => kid === silentKid)
     t.equal(kills.length, killedCount, outcome)
+  }
+})
+
+test('failing kid: acceptTimeout does not spare a stopped kid that stands in for it', async (t) => {
+  const strict = { acceptTimeout: 1_000 }
+  const table: [string, Partial<CoreSettings>, waitMs: number, bySignal: boolean, string[]][] = [
+    ['after the timeout', strict, 1_000, true, ['accept timeout']],
+    ['before the timeout', strict, 999, true, []],
+    ['under a debugger', strict, 1_000, false, []],
+    ['by default', {}, 1_000, true, []],
+  ]
+  for (const [title, settings, waitMs, bySignal, expected] of table) {
+    const { scenario, silentKid: kid } = orderSilentKid('fails', settings)
+    // The other kid takes the client, so that nobody waits.
+    for (const order of ofType(scenario.advance(100), 'order')) scenario.answerOrder(order.kid, 1)
+    scenario.advance(waitMs - 100)
+    const kills = ofType(scenario.dispatch({ type: 'stopped', kid, bySignal }), 'kill')
+    const reasons = kills.map(({ reason }) => reason)
+    t.strictSame(reasons, expected, title)
   }
 })
 
