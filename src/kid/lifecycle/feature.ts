@@ -85,7 +85,12 @@ export interface TrackedWork {
   /** Called around SIGTERM listeners and `teardown`, to tell their timers from those of requests. */
   beforeListeners?(): void
   afterListeners?(): void
-  cancelIntervals?(): void
+  cancelIntervals?(): CancelledInterval[]
   /** The work that was pending before the signal, and still is. Can be called during the exit. */
   listLeftovers?(scope: PendingWorkScope): PendingItem[]
+}
+
+export interface CancelledInterval {
+  readonly callback: () => void
+  readonly delayMs: number
 }

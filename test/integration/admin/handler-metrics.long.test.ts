@@ -51,3 +51,20 @@ withServer(
     t.equal((await served.exchange()).text, 'served\n')
   },
 )
+
+withServer(
+  'shareMetrics: the report after teardown may wait for an interval',
+  (t) => ({
+    ...handlerOptions('throttled-metrics'),
+    kids: 1,
+    messages: true,
+    control: socketPath(t),
+  }),
+  async (t, served) => {
+    const gone = served.event('gone', ({ kid }) => kid === 1)
+    await served.server.reload()
+    await gone
+    const { text } = await ask(served.server.options.control as string, '/metrics')
+    t.match(text, /^jobs_total 1$/m)
+  },
+)

@@ -19,7 +19,7 @@ export interface Timer extends TimerListNode {
   readonly _idleStart: number
   /** The delay, or -1 if it was cleared before it fired. */
   readonly _idleTimeout: number
-  readonly _onTimeout: (() => void) | null | undefined
+  readonly _onTimeout: ((...args: unknown[]) => void) | null | undefined
   readonly _timerArgs: readonly unknown[] | undefined
 }
 

@@ -7,6 +7,7 @@ import {
   describePendingCount,
   type PendingItem,
 } from '../../../kid/lifecycle/drain-rules/pending-items.js'
+import type { CancelledInterval } from '../../../kid/lifecycle/feature.js'
 import { countTimers } from '../../../kid/lifecycle/shutdown-signal.js'
 import {
   findTimerLists,
@@ -125,9 +126,13 @@ export class PendingTimers {
       if (!this.#timersBeforeSignal.has(timer)) this.#listenerTimers.add(timer)
   }
 
-  cancelIntervals(): void {
-    for (const interval of Object.values(this.#timerLists ?? {}).flatMap(listIntervals))
+  cancelIntervals(): CancelledInterval[] {
+    const intervals = Object.values(this.#timerLists ?? {}).flatMap(listIntervals)
+    return intervals.map((interval) => {
+      const { _onTimeout: onTimeout, _timerArgs: args = [], _idleTimeout: delayMs } = interval
       clearInterval(interval as unknown as NodeJS.Timeout)
+      return { callback: () => onTimeout?.call(interval, ...args), delayMs }
+    })
   }
 
   listPending(scope: PendingWorkScope, history: WorkHistory): PendingItem[] {
