@@ -105,7 +105,8 @@ function checkPlatform(machine) {
 }
 
 const musl = readFileSync(join(zigLibraryFolder(), 'libc/musl/libc.S'), 'utf8')
-const inMusl = (name) => new RegExp(`^\\.(globl|weak) ${name}$`, 'm').test(musl)
+// Looks for the label, because a macro declares some symbols, such as those that take a time.
+const inMusl = (name) => musl.includes(`\n${name}:\n`)
 
 const output = isCompileOnly ? join(sources, 'build/cross') : 'prebuilds'
 rmSync(output, { recursive: true, force: true })
