@@ -85,12 +85,8 @@ export interface TrackedWork {
   /** Called around SIGTERM listeners and `teardown`, to tell their timers from those of requests. */
   beforeListeners?(): void
   afterListeners?(): void
-  cancelIntervals?(): CancelledInterval[]
+  /** The intervals that exist now stop counting as work, and skip each run unless `mayRun`. */
+  suspendIntervals?(mayRun: () => boolean): void
   /** The work that was pending before the signal, and still is. Can be called during the exit. */
   listLeftovers?(scope: PendingWorkScope): PendingItem[]
-}
-
-export interface CancelledInterval {
-  readonly callback: () => void
-  readonly delayMs: number
 }

@@ -7,7 +7,6 @@ import { signalListenerReserveMs } from './drain-rules/deadlines.js'
 import { hasHandlerShutdownCode } from './drain-rules/obstacles.js'
 import type { DrainState } from './drain-rules/state.js'
 import type { DrainableKid } from './drainable-kid.js'
-import type { CancelledInterval } from './feature.js'
 
 /** How long teardown may take after a quick stop. The parent kills the kid soon after that. */
 const quickTeardownMs = 500
@@ -17,7 +16,7 @@ export class KidExit {
   readonly #state: DrainState
   readonly #facts: KidFacts
   #flushed: Promise<unknown> | undefined
-  #cancelledIntervals: readonly CancelledInterval[] = []
+  #isRunningExitHooks = false
 
   constructor(kid: DrainableKid, state: DrainState, facts: KidFacts) {
     this.#kid = kid
@@ -57,9 +56,10 @@ export class KidExit {
     if (!isTeardownEarly) await done
     facts.useWork((work) => work.afterListeners?.())
     await done
-    // They would run against what teardown has closed, although it has expected the exit.
+    // Intervals would run against what teardown has closed, although it has expected the exit. But a
+    // collector of the last metrics may wait for one, such as that of a rate limiter.
     if (facts.hasTeardown)
-      this.#cancelledIntervals = facts.useWork((work) => work.cancelIntervals?.()) ?? []
+      facts.useWork((work) => work.suspendIntervals?.(() => this.#isRunningExitHooks))
     // A stream starts its last write in a later tick.
     await new Promise<void>(afterNextPollPhase)
   }
@@ -67,12 +67,9 @@ export class KidExit {
   async exit(): Promise<void> {
     const kid = this.#kid
     const { hasQuit } = this.#state
-    // A collector of the last metrics may wait for an interval, such as that of a rate limiter.
-    const intervals = this.#cancelledIntervals.map(({ callback, delayMs }) =>
-      setInterval(callback, delayMs),
-    )
+    this.#isRunningExitHooks = true
     await kid.runExitHooks()
-    for (const interval of intervals) clearInterval(interval)
+    this.#isRunningExitHooks = false
     await this.#flushed
     for (const feature of kid.features) await feature.close?.(hasQuit)
     // For the handler's child processes. This process exits before it could handle the signal.

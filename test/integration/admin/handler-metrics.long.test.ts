@@ -65,6 +65,8 @@ withServer(
     await served.server.reload()
     await gone
     const { text } = await ask(served.server.options.control as string, '/metrics')
-    t.match(text, /^jobs_total 1$/m)
+    t.match(text, /^jobs_total 1$/m, 'the interval has its arguments and its async context')
+    t.match(text, /^saves_total 1$/m, 'an interval can clear itself')
+    t.match(text, /^heartbeats_total 0$/m, 'one that was cleared after teardown stays cleared')
   },
 )

@@ -19,8 +19,9 @@ export interface Timer extends TimerListNode {
   readonly _idleStart: number
   /** The delay, or -1 if it was cleared before it fired. */
   readonly _idleTimeout: number
-  readonly _onTimeout: ((...args: unknown[]) => void) | null | undefined
+  _onTimeout: ((...args: unknown[]) => void) | null | undefined
   readonly _timerArgs: readonly unknown[] | undefined
+  unref(): void
 }
 
 /** Taken before the app can replace them. */

@@ -7,7 +7,6 @@ import {
   describePendingCount,
   type PendingItem,
 } from '../../../kid/lifecycle/drain-rules/pending-items.js'
-import type { CancelledInterval } from '../../../kid/lifecycle/feature.js'
 import { countTimers } from '../../../kid/lifecycle/shutdown-signal.js'
 import {
   findTimerLists,
@@ -126,13 +125,15 @@ export class PendingTimers {
       if (!this.#timersBeforeSignal.has(timer)) this.#listenerTimers.add(timer)
   }
 
-  cancelIntervals(): CancelledInterval[] {
-    const intervals = Object.values(this.#timerLists ?? {}).flatMap(listIntervals)
-    return intervals.map((interval) => {
-      const { _onTimeout: onTimeout, _timerArgs: args = [], _idleTimeout: delayMs } = interval
-      clearInterval(interval as unknown as NodeJS.Timeout)
-      return { callback: () => onTimeout?.call(interval, ...args), delayMs }
-    })
+  /** The timers are kept, so that they keep their schedule and context, and the app can clear them. */
+  suspendIntervals(mayRun: () => boolean): void {
+    for (const interval of Object.values(this.#timerLists ?? {}).flatMap(listIntervals)) {
+      const callback = interval._onTimeout
+      interval._onTimeout = (...args) => {
+        if (mayRun()) callback?.apply(interval, args)
+      }
+      interval.unref()
+    }
   }
 
   listPending(scope: PendingWorkScope, history: WorkHistory): PendingItem[] {

@@ -12,7 +12,7 @@ import {
   isRequestWork,
   type PendingItem,
 } from '../../../kid/lifecycle/drain-rules/pending-items.js'
-import type { CancelledInterval, TrackedWork } from '../../../kid/lifecycle/feature.js'
+import type { TrackedWork } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import { kidTimerMark } from '../../../kid/runtime/loop/kid-io.js'
 import { MAX_RETIRE_DELAY_MS } from '../../../protocol/limits.js'
@@ -121,8 +121,8 @@ export class PendingWork implements TrackedWork {
     return pending
   }
 
-  cancelIntervals(): CancelledInterval[] {
-    return this.#timers.cancelIntervals()
+  suspendIntervals(mayRun: () => boolean): void {
+    this.#timers.suspendIntervals(mayRun)
   }
 
   beforeListeners(): void {
