@@ -137,6 +137,8 @@ withServer(
     await waitForExit(other)
     t.equal((await events).failed, 'closed')
     await served.logged(/^closed \/events/)
+    // A replacement that is still loading cannot answer the quick stop in time.
+    await served.logged(/^kid 3 is up/)
   },
 )
 

@@ -13,7 +13,8 @@ export function attach({ drain }: KidProcess): KidFeature {
   const close = () =>
     new Promise<void>((resolve) => {
       if (process.stdout.writableLength === 0) return resolve()
-      setTimeout(resolve, Math.min(flushTimeoutMs, drain.deadlines.exit - performance.now()))
+      const remainingMs = Math.max(0, drain.deadlines.exit - performance.now())
+      setTimeout(resolve, Math.min(flushTimeoutMs, remainingMs))
       // EPIPE must not turn the exit into a crash.
       process.stdout.on('error', () => resolve()).on('finish', resolve)
       // The callback runs after all earlier writes.

@@ -44,7 +44,7 @@ export async function watchProcess(pid: number, options: WatchOptions): Promise<
   for (let i = 0; i < seconds && !signal.aborted; i++) {
     next = Math.max(next + intervalMs, performance.now())
     try {
-      await pause(next - performance.now(), undefined, { signal })
+      await pause(Math.max(0, next - performance.now()), undefined, { signal })
     } catch {
       // The signal was aborted; nothing else can throw here.
       return

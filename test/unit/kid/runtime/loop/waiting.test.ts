@@ -14,6 +14,7 @@ const noop = () => {}
 /** A one-slot kid with a fake clock. Its backlog is never empty, but no order arrives. */
 function createKid(shedAfter?: number) {
   let now = 0
+  const delays: number[] = []
   const timers = new Set<{ at: number; call: () => void }>()
   const world = {
     setTitle: noop,
@@ -28,6 +29,7 @@ function createKid(shedAfter?: number) {
     setTimeout(call: () => void, time: number) {
       const timer = { at: now + time, call, unref: () => timer }
       timers.add(timer)
+      delays.push(time)
       return timer
     },
     clearTimeout: timers.delete.bind(timers),
@@ -66,7 +68,7 @@ function createKid(shedAfter?: number) {
     for (const timer of [...timers])
       if (timer.at <= now + early && timers.delete(timer)) timer.call()
   }
-  return { events, ask: sendRequest, pass: advanceTime }
+  return { world, delays, events, ask: sendRequest, pass: advanceTime }
 }
 
 t.test(
@@ -84,6 +86,18 @@ t.test(
     t.strictSame(events.slice(2), ['third begins'])
   },
 )
+
+t.test('kid scheduler: a reservation that is already over sets no negative timer', async (t) => {
+  const { world, delays, ask } = createKid()
+  // The kid loses the CPU between any two readings of the clock.
+  let now = 0
+  world.now = () => (now += 100)
+  const [endFirst, endSecond] = [ask('first'), ask('second')]
+  ask('third')
+  endFirst()
+  endSecond()
+  t.equal(Math.min(...delays), 0, 'Node.js would print a TimeoutNegativeWarning')
+})
 
 t.test('shedAfter: a rejected request does not get a slot later', async (t) => {
   const { events, ask, pass } = createKid(100)
