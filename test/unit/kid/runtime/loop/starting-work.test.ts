@@ -3,13 +3,15 @@
  * throws.
  */
 
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { test } from 'tap'
 import type { Connection } from '../../../../../src/kid/runtime/loop/connection.js'
 import { systemIo } from '../../../../../src/kid/runtime/loop/kid-io.js'
 import { type CommandHandlers, Loop } from '../../../../../src/kid/runtime/loop/loop.js'
 import type { KidStartupInfo } from '../../../../../src/kid/runtime/loop/startup-info.js'
 import { newConnection } from '../scheduler/scheduler-harness.js'
+
+/** An immediate may come before the next poll phase, depending on where the last test has ended. */
+const pollEnd = () => new Promise<void>(systemIo.runAtPollEnd)
 
 test('kid loop: if the app throws in one request, the other waiting requests still start', async (t) => {
   const watch = { start: () => {} }
@@ -46,10 +48,10 @@ test('kid loop: if the app throws in one request, the other waiting requests sti
     { message: 'the app fails' },
   )
   requestSlot('third')
-  await nextTurn()
+  await pollEnd()
   t.strictSame(started, ['first', 'second', 'third'])
   requestSlot('fourth', () => requestSlot('fifth'))
-  await nextTurn()
+  await pollEnd()
   t.strictSame(
     started.slice(3),
     ['fourth', 'fifth'],
