@@ -135,7 +135,8 @@ export const unixSocketRows: readonly Row[] = [
           await server.logged(/^cannot listen on unix:.* is not a socket/)
           rmSync(path)
           server.signal('SIGHUP')
-          await waitUntil(() => existsSync(path), 'a third socket')
+          // The file exists a moment before the socket listens.
+          await server.logged(/^listens at unix:\S+ again$/, 2)
         }
         const logCount = server.lines(fileGoneLog).length
         const lastClient = server.client('keep')
