@@ -1,5 +1,6 @@
 // Ways in which a kid can tamper with the shared listener. Used by handler.js.
 
+import { readdirSync } from 'node:fs'
 import { binding } from '../../../.tap/src/system/binding.js'
 
 const tamperActions = {
@@ -19,7 +20,9 @@ const tamperActions = {
 }
 
 export function meddle(actions) {
-  let listener = 3
-  while (binding.getOption(listener, 'SO_ACCEPTCONN') !== 1) if (++listener > 100) return
+  const listener = readdirSync('/dev/fd')
+    .map(Number)
+    .find((fd) => binding.getOption(fd, 'SO_ACCEPTCONN') === 1)
+  if (listener === undefined) throw new Error('this kid has no listener to tamper with')
   for (const action of actions.split(',')) tamperActions[action](listener)
 }
