@@ -132,14 +132,14 @@ async function assertFailuresExplained(testBed: TestBed, server: Server): Promis
   )
 }
 
-/** Extracts the kid deaths that lost connections from the log. */
+/** Extracts the kid exits that lost connections from the log, including those during a drain. */
 function deathsFromLog({ log }: Server): KidDeath[] {
   const pids = new Map<number, number>()
   const deaths: KidDeath[] = []
-  for (const { msg, kid, kidPid, stream, time, lost, unanswered } of log) {
+  for (const { event, kid, kidPid, stream, time, lost, unanswered } of log) {
     if (kid === undefined || stream !== undefined) continue
     if (typeof kidPid === 'number') pids.set(kid, kidPid)
-    if (!/^kid \d+ died: /.test(msg)) continue
+    if (event !== 'connections.lost') continue
     const pid = pids.get(kid) ?? 0
     deaths.push({ at: Number(time), pid, lost: Number(lost) + Number(unanswered) })
   }
